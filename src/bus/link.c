@@ -477,6 +477,7 @@ link_sent(struct link *link, size_t bytes)
     struct buf *out = &link->out;
 
     ASSERT(bytes <= buffered(link) && link->batch_parts == 0);
+    link->sent_bytes += bytes;
     if (UNLIKELY(is_output_held(link))) link->plain_unsent -= bytes;
     if (UNLIKELY(link->slices.bytes > 0))
         bytes = slice_queue_skip(&link->slices, bytes);
@@ -502,6 +503,7 @@ link_hand_over(struct link *link, struct buf *to, struct slice_queue *slices)
     ASSERT(link_may_interject(link) && link->batch_parts == 0);
     ASSERT(to->room == 0 && slices->bytes == 0);
     link->handed_over = buffered(link);
+    link->sent_bytes += link->handed_over;
     *slices = link->slices;
     link->slices = (struct slice_queue){0};
     *to = link->out;

@@ -120,8 +120,9 @@ struct link {
     struct slice_queue slices; /* the rest of the output */
     /* During on_frame: the block that has the frame, or NULL. */
     struct shared_block *in_block;
-    size_t handed_over; /* set by the loop: unsent bytes of link_hand_over */
-    bool accepts_tls;   /* set by the loop: TLS_OFFER is to be accepted */
+    size_t handed_over;  /* set by the loop: unsent bytes of link_hand_over */
+    uint64_t sent_bytes; /* its user may take the count, and reset it */
+    bool accepts_tls;    /* set by the loop: TLS_OFFER is to be accepted */
     enum link_switch tls_switch;
     size_t plain_unsent; /* output up to and including TLS_SWITCH */
     size_t out_largest;  /* frame since all was sent */

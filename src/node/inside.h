@@ -270,6 +270,7 @@ struct ring {
         _Atomic int32_t us;
         _Atomic int64_t clock_offset_ms;
     } round_trips[RING_NUMBERS];
+    _Atomic uint64_t sent_bytes[RING_NUMBERS]; /* see bus_sent_bytes() */
     struct ring_time time;
     struct stop_state stop;
     _Atomic uint64_t home_dc; /* hash of the home's name; 0: none in effect */

@@ -97,6 +97,14 @@ unsent_to(void *context, struct sets_link which, uint16_t node)
     return link != NULL ? link_unsent(&link->link) : SIZE_MAX;
 }
 
+static int64_t
+round_trip_to(void *context, struct sets_link which, uint16_t node)
+{
+    const struct bus_link *link = find_link(context, which, node);
+
+    return link != NULL ? link->link.round_trip_ms : 0;
+}
+
 /* The last part is in `block`, unless that is NULL. */
 static ALWAYS_INLINE void
 send_parts(void *context, struct sets_link which, uint16_t node, uint8_t type,
@@ -205,8 +213,8 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .store = ring->node->shared.store,
         .workers = config->worker_count,
         .view = ring->view,
-        .links = {renew_home, confirm_home, choose_link, unsent_to, send_to,
-                  send_stream, ring},
+        .links = {renew_home, confirm_home, choose_link, unsent_to,
+                  round_trip_to, send_to, send_stream, ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,

@@ -24,8 +24,14 @@ write_record(struct owner *node, enum record record, struct bytes bytes)
 static void
 on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 {
+    struct owner *node = context;
+    struct world *world = node->world;
     struct buf message = {0};
 
+    if (world_is_distant(world, node->id, to))
+        world->totals.distant_bytes += body.size;
+    else if (body.size > 0 && rset_held_tenure(node->set) == 0)
+        world->totals.fed_messages += !rset_is_repairing(node->set);
     buf_must_add(&message, head.data, head.size);
     buf_must_add(&message, body.data, body.size);
     world_send(context, to, TRAFFIC_SET, buf_bytes(&message));
@@ -99,6 +105,7 @@ on_begin_repair(void *context, uint32_t follower)
 
     node->uncompared[follower] = (1U << KEYS) - 1;
     node->world->totals.repairs++;
+    node->world->totals.fed_repairs += rset_held_tenure(node->set) == 0;
 }
 
 /* The primary sends one key's version. The follower sends the keys it wants. */
@@ -149,7 +156,7 @@ owner_compare_key(struct owner *node, uint32_t follower)
     while (!(*uncompared & 1U << piece.key));
     piece.version = node->keys.version[piece.key];
     *uncompared &= ~(1U << piece.key);
-    if (!rset_info(node->set).holds_tenure ||
+    if (rset_is_repairing(node->set) ||
         !rset_send_piece(node->set, follower,
                          bytes_of(&piece, sizeof(piece)))) {
         *uncompared = 0;
@@ -203,6 +210,17 @@ recover(struct owner *node)
         node->keys.version[world_random(node->world, KEYS)] = 0;
 }
 
+static uint32_t
+distant_owners(const struct owner *node)
+{
+    uint32_t owners = 0;
+
+    FOR_NODES(node->world, other)
+        owners |= (uint32_t)world_is_distant(node->world, node->id, other->id)
+                  << other->id;
+    return owners;
+}
+
 void
 owner_start(struct owner *node)
 {
@@ -228,6 +246,7 @@ owner_start(struct owner *node)
     node->route = RSET_NO_OWNER;
     recover(node);
     rset_start(node->set, node->next_start);
+    rset_note_distant(node->set, distant_owners(node), node->world->turn);
     rset_avoid(node->set, node->world->avoided);
     rset_prefer(node->set, node->world->avoided != 0
                                ? !(node->world->avoided >> node->id & 1)

@@ -102,6 +102,8 @@ struct link {
 struct world_totals {
     uint64_t writes, reads, duplicates, uncertain, tenures, repairs, mixed;
     uint64_t messages;
+    uint64_t distant_bytes;             /* of bodies, between data centres */
+    uint64_t fed_messages, fed_repairs; /* from feeders */
 };
 
 struct world {
@@ -112,6 +114,8 @@ struct world {
     uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
     uint32_t avoided; /* a bit for each on probation; the others want to lead */
     uint32_t slow;    /* a bit for each owner whose repair does not end */
+    uint32_t sites;   /* owner i is in data centre i % sites; 0: there is one */
+    uint32_t turn;    /* see rset_note_distant() */
     bool has_journal; /* every request also writes key 0 */
     bool has_threads; /* events reach a set while its writes execute */
     bool is_noisy;
@@ -200,6 +204,12 @@ world_voters(const struct world *world)
 {
     return world->options.owners -
            (uint32_t)__builtin_popcount(world->options.learners);
+}
+
+static inline bool
+world_is_distant(const struct world *world, uint32_t a, uint32_t b)
+{
+    return world->sites > 1 && a % world->sites != b % world->sites;
 }
 
 #endif

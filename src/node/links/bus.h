@@ -199,5 +199,7 @@ void bus_end_greeting(struct worker *worker, struct bus_link *link);
 void bus_check(struct worker *worker); /* silence, dials; every 20 ms */
 void bus_tick(struct worker *worker);
 void bus_turn_end(struct worker *worker);
+/* Any thread: the bytes of all frames to a member, as of the last ticks. */
+uint64_t bus_sent_bytes(const struct ring *ring, uint32_t number);
 
 #endif

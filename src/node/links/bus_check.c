@@ -139,6 +139,20 @@ distance_grace_ms(const struct link *link)
                             LINK_SILENT_MS);
 }
 
+static void
+count_sent(struct ring *ring, struct bus_link *link)
+{
+    if (link->number == 0 || link->link.sent_bytes == 0) return;
+    ring->sent_bytes[link->number] += link->link.sent_bytes;
+    link->link.sent_bytes = 0;
+}
+
+uint64_t
+bus_sent_bytes(const struct ring *ring, uint32_t number)
+{
+    return ring->sent_bytes[number];
+}
+
 void
 bus_tick(struct worker *worker)
 {
@@ -147,6 +161,7 @@ bus_tick(struct worker *worker)
     struct bus_link *link;
 
     for (link = worker->bus->links; link != NULL; link = link->next) {
+        count_sent(worker->node->ring, link);
         if (link->link.state == LINK_BROKEN) continue;
         link->link.grace_ms = grace + distance_grace_ms(&link->link);
         link_tick(&link->link, env->now_ms, env->wall_ms);

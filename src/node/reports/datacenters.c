@@ -54,6 +54,7 @@ struct datacenter {
     char name[MEMBER_NAME_MAX + 1];
     uint32_t nodes, reachable, dirty_slots;
     int64_t lag_ms;
+    uint64_t sent_bytes;
 };
 
 static void
@@ -68,6 +69,7 @@ add_member(const struct ring *ring, const struct member_view *view,
         (ring_view_health(ring_view(ring), view->number) & PEER_REACHABLE) != 0;
     dc->dirty_slots +=
         summary_of_peer(ring_sets(ring), view->number).dirty_slots;
+    dc->sent_bytes += bus_sent_bytes(ring, view->number);
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
 
@@ -135,6 +137,61 @@ is_outside_replicas(const struct ring *ring)
     return map != NULL && ring_map_holds_none(map, ring_view(ring)->self);
 }
 
+struct feeders {
+    uint32_t count;
+    struct {
+        uint32_t number, slots;
+    } all[RING_NUMBERS];
+    uint64_t failures;
+};
+
+/* The neighbours from which this node gets the entries of distant primaries. */
+static void
+find_feeders(const struct ring *ring, struct feeders *feeders)
+{
+    struct summary_totals totals = {0};
+
+    if (ring != NULL) totals = summary_totals(ring_sets(ring));
+    feeders->count = 0;
+    feeders->failures = totals.feeder_failures;
+    for (uint32_t i = 0; totals.fed_slots > 0 && i < RING_NUMBERS; i++) {
+        uint32_t slots = summary_of_peer(ring_sets(ring), i).fed_slots;
+
+        if (slots == 0) continue;
+        feeders->all[feeders->count].number = i;
+        feeders->all[feeders->count++].slots = slots;
+    }
+}
+
+static void
+reply_feeders(const struct ring *ring, struct reply *reply)
+{
+    struct feeders feeders;
+
+    find_feeders(ring, &feeders);
+    admin_pair_int(reply, "feeder_failures", (int64_t)feeders.failures);
+    reply_bulk_str(reply, "feeders");
+    reply_array(reply, feeders.count);
+    for (uint32_t i = 0; i < feeders.count; i++) {
+        reply_map(reply, 2);
+        admin_pair_int(reply, "number", feeders.all[i].number);
+        admin_pair_int(reply, "slots", feeders.all[i].slots);
+    }
+}
+
+static void
+print_feeders(const struct ring *ring, struct buf *out)
+{
+    struct feeders feeders;
+
+    find_feeders(ring, &feeders);
+    buf_must_printf(out, "feeder_failures:%llu\r\n",
+                    (unsigned long long)feeders.failures);
+    for (uint32_t i = 0; i < feeders.count; i++)
+        buf_must_printf(out, "fed_by_%u:slots=%u\r\n", feeders.all[i].number,
+                        feeders.all[i].slots);
+}
+
 void
 datacenters_status(struct ring *ring, struct reply *reply)
 {
@@ -151,14 +208,16 @@ datacenters_status(struct ring *ring, struct reply *reply)
     reply_bulk_str(reply, "datacenters");
     reply_array(reply, count);
     for (i = 0; i < count; i++) {
-        reply_map(reply, 5);
+        reply_map(reply, 6);
         reply_field(reply, "name", dcs[i].name);
         admin_pair_int(reply, "nodes", dcs[i].nodes);
         admin_pair_int(reply, "reachable", dcs[i].reachable);
         admin_pair_int(reply, "dirty_slots", dcs[i].dirty_slots);
         admin_pair_int(reply, "lag_ms", dcs[i].lag_ms);
+        admin_pair_int(reply, "sent_bytes", (int64_t)dcs[i].sent_bytes);
     }
     mem_free(dcs);
+    reply_feeders(ring, reply);
 }
 
 void
@@ -174,11 +233,13 @@ datacenters_info(struct ring *ring, struct buf *out)
     for (i = 0; i < count; i++) {
         buf_must_printf(out,
                         "datacenter_%s:nodes=%u,reachable=%u,dirty_slots=%u,"
-                        "lag_ms=%lld\r\n",
+                        "lag_ms=%lld,sent_bytes=%llu\r\n",
                         dcs[i].name, dcs[i].nodes, dcs[i].reachable,
-                        dcs[i].dirty_slots, (long long)dcs[i].lag_ms);
+                        dcs[i].dirty_slots, (long long)dcs[i].lag_ms,
+                        (unsigned long long)dcs[i].sent_bytes);
     }
     mem_free(dcs);
+    print_feeders(ring, out);
 }
 
 const struct service datacenters_service = {

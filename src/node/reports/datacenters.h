@@ -1,5 +1,6 @@
 /*
- * datacenters.h - the members of each data centre, and its replication lag.
+ * datacenters.h - each data centre's members, lag and traffic, and this node's
+ * feeders.
  *
  * A member's lag is the age of the oldest entry that it lacks, in the replica
  * sets that this node leads (replication/host/lag.h). A data centre's lag is
@@ -16,7 +17,7 @@ struct reply;
 struct ring;
 
 /* Append the pairs of KULA.STATUS. `ring` may be NULL. */
-enum { DATACENTERS_PAIRS = 4 };
+enum { DATACENTERS_PAIRS = 6 };
 void datacenters_status(struct ring *ring, struct reply *reply);
 /* Append the lines of INFO ring. `ring` may be NULL. */
 void datacenters_info(struct ring *ring, struct buf *out);

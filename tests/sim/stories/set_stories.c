@@ -15,7 +15,7 @@ enum { DEFAULT_SEEDS = 20, STEPS_MAX = 100000 };
                  : world_fail(world, "line %d: %s", __LINE__, #condition))
 
 /* The owners, starting with the first primary. */
-static struct owner *a, *b, *c, *d, *e;
+static struct owner *a, *b, *c, *d, *e, *f;
 
 static void
 write_at(struct owner *owner)
@@ -536,15 +536,166 @@ a_run_that_goes_back_is_reported(struct world *world)
     restart(b, RESTART_CRASH);
 }
 
+/* ---- Two data centres: A, C and E are in one, and B, D and F in the other
+ * ---- */
+
+static struct owner *
+feeder_of(const struct owner *owner)
+{
+    uint32_t feeder = rset_feeder(owner->set).owner;
+
+    return feeder != RSET_NO_OWNER ? &owner->world->nodes[feeder] : NULL;
+}
+
+/* Rename the distant owners, so that B feeds D and F. */
+static void
+find_feeder(struct world *world)
+{
+    struct owner *first = b;
+
+    if (feeder_of(b) != NULL) {
+        b = feeder_of(b);
+        *(b == d ? &d : &f) = first;
+    }
+    EXPECT(world, feeder_of(d) == b && feeder_of(f) == b);
+    EXPECT(world, feeder_of(c) == NULL && feeder_of(e) == NULL);
+}
+
+static void
+write_beyond_backlog(void)
+{
+    for (int i = 0; i < 20; i++)
+        write_at(a);
+    world_tick(a->world, 1);
+}
+
+static void
+an_entry_crosses_once(struct world *world)
+{
+    enum { BYTES = 1000 };
+    static const char notes[BYTES];
+
+    find_feeder(world);
+    world->totals.distant_bytes = 0;
+    (void)rset_append(a->set, NULL, bytes_of(NULL, 0), bytes_of(NULL, 0),
+                      bytes_of(notes, BYTES));
+    world_settle(world);
+    EXPECT(world, world->totals.distant_bytes / BYTES == 1);
+    EXPECT(world, rset_info(f->set).commit == rset_last_index(a->set));
+}
+
+static void
+a_neighbour_refills_an_empty_copy(struct world *world)
+{
+    find_feeder(world);
+    write_beyond_backlog();
+    owner_stop(b, RESTART_EMPTY);
+    world_settle(world);
+    a->is_comparison_paused = true;
+    owner_start(b);
+    world_settle(world);
+    EXPECT(world, rset_info(b->set).is_whole && world->totals.fed_repairs > 0);
+    a->is_comparison_paused = false;
+}
+
+static void
+empty_copies_wait_for_the_first(struct world *world)
+{
+    struct owner *distant[] = {b, d, f};
+    uint32_t waiting = 0;
+
+    write_beyond_backlog();
+    a->is_comparison_paused = true;
+    for (uint32_t i = 0; i < ARRAY_LEN(distant); i++)
+        restart(distant[i], RESTART_EMPTY);
+    world_tick(world, 60);
+    for (uint32_t i = 0; i < ARRAY_LEN(distant); i++)
+        waiting += feeder_of(distant[i]) != NULL;
+    EXPECT(world, waiting == 2);
+    a->is_comparison_paused = false;
+    world_settle(world);
+    EXPECT(world, world->totals.fed_repairs >= 2);
+}
+
+/* Only A and D have a write when D stops without its keys. Filled by B, D would
+ * go back to B's keys and position, and so forget its acknowledgement. */
+static void
+a_feeder_needs_all_that_the_copy_acknowledged(struct world *world)
+{
+    uint64_t acknowledged;
+
+    find_feeder(world);
+    write_beyond_backlog();
+    world_isolate(world, c->id, true);
+    world_isolate(world, e->id, true);
+    world_isolate(world, f->id, true);
+    b->is_detector_slow = true;
+    world_isolate(world, b->id, true);
+    write_at(a);
+    acknowledged = rset_last_index(d->set);
+    EXPECT(world, acknowledged > rset_last_index(b->set));
+
+    world_hold(world, b->id, d->id, false);
+    world_hold(world, c->id, a->id, false);
+    a->is_comparison_paused = true;
+    owner_damage(d);
+    world_settle(world);
+    EXPECT(world, feeder_of(d) == b && world->totals.fed_repairs == 0);
+    EXPECT(world, rset_last_index(d->set) == acknowledged);
+    a->is_comparison_paused = false;
+}
+
+/* The feeder's entries overtake the start of the primary's repair. */
+static void
+a_repair_never_begins_behind_the_copy(struct world *world)
+{
+    find_feeder(world);
+    d->is_detector_slow = a->is_detector_slow = true;
+    world_hold(world, a->id, d->id, true);
+    EXPECT(world, rset_repair(a->set, d->id));
+    a->is_comparison_paused = true;
+    write_at(a);
+    world_hold(world, a->id, d->id, false);
+    world_settle(world);
+    EXPECT(world, rset_info(d->set).is_whole);
+    a->is_comparison_paused = false;
+}
+
+static void
+the_primary_repairs_a_wrong_copy(struct world *world)
+{
+    find_feeder(world);
+    EXPECT(world, rset_repair(a->set, d->id));
+    world_settle(world);
+    EXPECT(world, world->totals.repairs == 1 && world->totals.fed_repairs == 0);
+    find_feeder(world);
+}
+
+static void
+the_primary_repairs_a_forked_copy(struct world *world)
+{
+    find_feeder(world);
+    rset_fork(d->set);
+    world_settle(world);
+    rset_withhold(d->set, true, rset_info(a->set).tenure);
+    world_settle(world);
+    EXPECT(world, rset_info(d->set).is_whole && world->totals.fed_repairs == 0);
+    rset_withhold(d->set, false, 0);
+}
+
 struct story {
     const char *name;
     void (*tell)(struct world *world);
-    uint32_t owners, quorum;
+    uint32_t owners, quorum, sites;
 };
 
 #define STORY(name, owners, quorum)                                            \
     {                                                                          \
-#name, name, owners, quorum                                            \
+#name, name, owners, quorum, 1                                         \
+    }
+#define SITES_STORY(name)                                                      \
+    {                                                                          \
+#name, name, 6, 2, 2                                                   \
     }
 
 static const struct story stories[] = {
@@ -576,6 +727,13 @@ static const struct story stories[] = {
     STORY(a_primary_that_cannot_commit_is_replaced, 5, 3),
     STORY(a_forked_copy_is_repaired_only_after_its_delivery, 3, 2),
     STORY(a_run_that_goes_back_is_reported, 3, 2),
+    SITES_STORY(an_entry_crosses_once),
+    SITES_STORY(a_neighbour_refills_an_empty_copy),
+    SITES_STORY(empty_copies_wait_for_the_first),
+    SITES_STORY(a_feeder_needs_all_that_the_copy_acknowledged),
+    SITES_STORY(a_repair_never_begins_behind_the_copy),
+    SITES_STORY(the_primary_repairs_a_wrong_copy),
+    SITES_STORY(the_primary_repairs_a_forked_copy),
 };
 
 static void
@@ -587,8 +745,9 @@ run(struct plain *tally, const struct story *story, uint64_t seed,
                                    .backlog_max = 4096,
                                    .replies_max = 4096};
     struct world *world = world_new(seed, &options);
-    struct owner **cast[] = {&a, &b, &c, &d, &e};
+    struct owner **cast[] = {&a, &b, &c, &d, &e, &f};
 
+    world->sites = story->sites;
     world->is_noisy = is_noisy;
     FOR_NODES(world, owner)
         owner_start(owner);
@@ -596,7 +755,7 @@ run(struct plain *tally, const struct story *story, uint64_t seed,
     for (uint32_t i = 0; i < ARRAY_LEN(cast); i++)
         *cast[i] =
             &world->nodes[(world_primary(world)->id + i) % story->owners];
-    world->totals.repairs = 0;
+    world->totals.repairs = world->totals.fed_repairs = 0;
     story->tell(world);
     world->slow = 0;
     FOR_NODES(world, owner) {

@@ -2,9 +2,14 @@
  * set_swarm.c - one replica set under random clients and faults.
  *
  *     set_swarm [--seed N] [--count N] [--noisy 1] [--failures N] [--threads 1]
+ *               [--sites 1]
+ *
+ * With --sites 1, and in some seeds of the default run, the owners are in two
+ * or three data centres. Some of those sets begin at a level without feeders.
  */
 #include "sim/set_world.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "support/plain.h"
 #include "support/scaled.h"
@@ -13,7 +18,7 @@
 #include <unistd.h>
 
 enum { DEFAULT_SEEDS = 200, FULL_SEEDS = 5000, FAULTS_PER_SEED = 40 };
-enum { DELAY_TICKS = 5, FAULTS_PER_REPAIR = 6 };
+enum { DELAY_TICKS = 5, FAULTS_PER_REPAIR = 6, FROZEN_TICKS = 8 };
 
 enum fault {
     FAULT_RESTART,
@@ -55,6 +60,27 @@ choose_options(uint64_t seed)
     options.replies_max = budgets[rng_below(&rng, ARRAY_LEN(budgets))];
     options.waits_for_sync = rng_below(&rng, 3) == 0;
     return options;
+}
+
+static _Atomic uint32_t feature_level;
+
+/* Return the number of data centres. Learners are in the second. */
+static uint32_t
+spread_over_sites(uint64_t seed, struct rset_options *options)
+{
+    static const struct {
+        uint32_t sites, owners, quorum, learners;
+    } shapes[] = {{2, 6, 2, 0}, {2, 6, 2, 0}, {2, 6, 2, 0},    {2, 6, 3, 0},
+                  {2, 6, 4, 0}, {2, 6, 1, 0}, {2, 6, 2, 0x2a}, {2, 4, 2, 0},
+                  {2, 5, 3, 0}, {3, 6, 2, 0}, {3, 6, 4, 0}};
+    size_t at = seed % ARRAY_LEN(shapes);
+
+    options->owners = shapes[at].owners;
+    options->quorum = shapes[at].quorum;
+    options->learners = shapes[at].learners;
+    options->feature_level = &feature_level;
+    feature_level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
+    return shapes[at].sites;
 }
 
 static struct plan
@@ -274,6 +300,40 @@ outlast_repair(struct world *world, const struct plan *plan)
     converge(world);
 }
 
+static struct owner *
+any_feeder(struct world *world)
+{
+    FOR_NODES(world, node) {
+        uint32_t feeder = rset_feeder(node->set).owner;
+
+        if (feeder != RSET_NO_OWNER) return &world->nodes[feeder];
+    }
+    return NULL;
+}
+
+/* No failure detector notices. Its neighbours must get new entries even so. */
+static void
+outlast_frozen_feeder(struct world *world)
+{
+    struct owner *frozen = any_feeder(world), *primary = world_primary(world);
+
+    if (frozen == NULL) return;
+    FOR_NODES(world, node)
+        node->is_detector_slow = true;
+    world_isolate(world, frozen->id, true);
+    client_write(primary);
+    world_settle(world);
+    world_tick(world, FROZEN_TICKS);
+    FOR_NODES(world, node) {
+        if (node != frozen &&
+            rset_info(node->set).commit != rset_last_index(primary->set))
+            world_fail(world, "owner %u waits for the frozen feeder %u",
+                       node->id, frozen->id);
+        node->is_detector_slow = false;
+    }
+    heal(world);
+}
+
 static void
 add_totals(struct world_totals *sum, const struct world_totals *totals)
 {
@@ -284,9 +344,11 @@ add_totals(struct world_totals *sum, const struct world_totals *totals)
     sum->tenures += totals->tenures;
     sum->repairs += totals->repairs;
     sum->mixed += totals->mixed;
+    sum->fed_messages += totals->fed_messages;
+    sum->fed_repairs += totals->fed_repairs;
 }
 
-static bool has_threads;
+static bool has_threads, has_sites;
 
 static void
 run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
@@ -294,11 +356,14 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
 {
     uint64_t blocks = mem_live_count();
     struct rset_options options = choose_options(seed);
+    uint32_t sites = has_sites ? spread_over_sites(seed, &options) : 0;
     struct world *world = world_new(seed, &options);
     struct plan plan = choose_plan(world);
     bool is_known_to_be_new = world_random(world, 4) > 0;
 
     world->has_threads = has_threads;
+    world->sites = sites;
+    world->turn = (uint32_t)(seed % 3);
     world->is_noisy = is_noisy;
     world->has_journal = world_random(world, 2);
     if (world_random(world, 2)) world->preferred = any_node(world)->id;
@@ -311,17 +376,19 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     for (uint32_t i = 0; i < FAULTS_PER_SEED && !world->failure[0]; i++) {
         work(world, &plan);
         inject(world, &plan);
+        if (i == FAULTS_PER_SEED / 2) feature_level = FEATURE_LEVEL_11;
     }
     if (!world->failure[0]) heal(world);
+    if (!world->failure[0]) outlast_frozen_feeder(world);
     if (!world->failure[0]) outlast_repair(world, &plan);
     if (!world->failure[0]) fail_over(world, &plan);
     if (!world->failure[0]) heal(world);
     PLAIN_CHECK(tally, !world->failure[0],
                 "%u owners, quorum %u\n  %s\n"
                 "replay: tests/sim/set_swarm --seed %llu --count 1 --threads "
-                "%d --noisy 1",
+                "%d --sites %d --noisy 1",
                 options.owners, options.quorum, world->failure,
-                (unsigned long long)seed, has_threads);
+                (unsigned long long)seed, has_threads, has_sites);
     add_totals(sum, &world->totals);
     world_free(world);
     if (mem_live_count() != blocks)
@@ -329,7 +396,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
 }
 
 /* The line to print if an assertion ends the run. */
-static char replay[96];
+static char replay[128];
 static size_t replay_size;
 
 static void
@@ -356,10 +423,13 @@ main(int argc, char **argv)
     (void)signal(SIGABRT, on_abort);
     for (uint64_t seed = first; seed < first + count && tally.failed < failures;
          seed++) {
+        has_sites =
+            plain_option(argc, argv, "--sites", argc == 1 && seed % 7 == 0);
         replay_size = (size_t)snprintf(
             replay, sizeof(replay),
-            "replay: tests/sim/set_swarm --seed %llu --count 1 --threads %d\n",
-            (unsigned long long)seed, has_threads);
+            "replay: tests/sim/set_swarm --seed %llu --count 1 --threads %d "
+            "--sites %d\n",
+            (unsigned long long)seed, has_threads, has_sites);
         run_seed(&tally, seed, is_noisy, &sum);
     }
     printf("%llu writes, %llu reads, %llu duplicates, %llu uncertain, "
@@ -368,5 +438,8 @@ main(int argc, char **argv)
            (unsigned long long)sum.duplicates,
            (unsigned long long)sum.uncertain, (unsigned long long)sum.tenures,
            (unsigned long long)sum.repairs, (unsigned long long)sum.mixed);
+    printf("feeders sent %llu messages, and began %llu repairs\n",
+           (unsigned long long)sum.fed_messages,
+           (unsigned long long)sum.fed_repairs);
     return plain_end(&tally);
 }

@@ -6,6 +6,7 @@
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/anti_entropy.h"
 #include "cluster/replication/host/check.h"
+#include "cluster/replication/host/distance.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/read_leases.h"
@@ -160,7 +161,7 @@ static void
 on_piece(void *context, uint32_t from, struct bytes piece)
 {
     struct local_set *local = context;
-    bool is_source = rset_info(local->log).holds_tenure;
+    bool is_source = !rset_is_repairing(local->log);
 
     local->is_outdated = false;
     if (local->oneway == NULL || (local->is_handed_over && !is_source)) return;
@@ -292,6 +293,7 @@ start_log(struct local_set *local, struct local_start start)
     local->run = options.run;
     local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
+    local->feeder_failures = 0;
     local->is_damaged = false;
     local->is_outdated = start.is_outdated;
     local->comparison = (struct comparison){.since_ms = sets->time.now_ms};
@@ -421,6 +423,7 @@ local_set_refresh(struct local_set *local)
         rset_remove(local->log, i);
     }
     read_leases_allow(local);
+    distance_update_set(local);
     rset_note_disk(local->log, sets->disk);
     rset_avoid(local->log, hindered_members(local) | (uint32_t)!sets->may_lead
                                                          << local->self);

@@ -4,6 +4,7 @@
 #include "cluster/replication/host/carrier.h"
 #include "cluster/replication/host/check.h"
 #include "cluster/replication/host/directory.h"
+#include "cluster/replication/host/distance.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/repairs.h"
 
@@ -68,6 +69,7 @@ serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
         if (sets->is_mute) directory_tell(sets, peer);
         return;
     }
+    if (UNLIKELY(peer->is_distant) && distance_paces(sets, peer)) return;
     if (!sets->is_calm)
         sets_call_again(sets, repairs_serve(sets, peer, unsent));
     CHECK_RULES(host_check_send(sets));
@@ -131,8 +133,10 @@ sending_end(struct sets *sets, uint32_t worker)
 void
 sending_tick(struct sets *sets)
 {
-    for (uint32_t i = 0; i < sets->peer_count; i++)
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        distance_update_peer(sets, &sets->peers[i]);
         wake_carrier(sets, &sets->peers[i]);
+    }
 }
 
 void

@@ -33,6 +33,9 @@ struct sets_links {
     bool (*choose)(void *context, uint32_t worker, uint16_t node);
     /* Return the link's unsent bytes, or SIZE_MAX if it is lost. */
     size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
+    /* Return the link's shortest round trip, or 0 if that is unknown. */
+    int64_t (*round_trip_ms)(void *context, struct sets_link link,
+                             uint16_t node);
     void (*send)(void *context, struct sets_link link, uint16_t node,
                  uint8_t type, const struct bytes *parts, uint32_t count);
     /* Send a SETS frame; see channel_sink. */

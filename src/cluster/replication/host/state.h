@@ -89,8 +89,9 @@ struct local_set {
     bool has_changed;    /* its keys are no longer those that it began with */
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
-    uint32_t reported_tick; /* the last of LOCAL_SET_REPORT */
-    uint64_t calm_mark;     /* see calm.h */
+    uint32_t reported_tick;   /* the last of LOCAL_SET_REPORT */
+    uint64_t feeder_failures; /* of `log`, that the node has counted */
+    uint64_t calm_mark;       /* see calm.h */
     uint64_t shown_index; /* the latest that other copies showed our readers */
     struct ledger ledger;
     struct comparison comparison;
@@ -192,6 +193,10 @@ struct sets_peer {
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */
+
+    /* distance.c */
+    bool is_distant;
+    int64_t paced_ms; /* it gets no frame before then */
 
     /* carrier.c */
     struct sets_link link;
@@ -346,7 +351,7 @@ struct sets {
 
     /* summary.c */
     struct summary *summary; /* owned */
-    uint64_t entries_sent, entries_applied;
+    uint64_t entries_sent, entries_applied, feeder_failures;
 
     uint64_t last_question; /* anti_entropy.c */
     int64_t starved_ms;     /* likewise; 0: no comparison waits */

@@ -85,6 +85,7 @@ add_set(struct summary *summary, const struct local_set *local)
     const struct ring_set *set = local->set;
     struct rset_info info = rset_info(local->log);
     uint32_t holder = rset_outage(local->log).holder;
+    uint32_t feeder = rset_feeder(local->log).owner;
     struct summary_set row = {
         .id = set->id,
         .tenure = info.tenure,
@@ -100,6 +101,10 @@ add_set(struct summary *summary, const struct local_set *local)
         summary->peers[set->members[i]].dirty_slots += set->slot_count;
     }
     if (row.dirty_count > 0) summary->totals.dirty_slots += set->slot_count;
+    if (feeder != RSET_NO_OWNER) {
+        summary->peers[set->members[feeder]].fed_slots += set->slot_count;
+        summary->totals.fed_slots += set->slot_count;
+    }
     if (info.primary == RSET_NO_OWNER)
         summary->totals.leaderless += set->slot_count;
     if (rset_awaits_copy(local->log))
@@ -166,11 +171,13 @@ summary_update(struct sets *sets)
 
     lock_take(&summary->lock);
     summary->sets.used = 0;
-    if (summary->totals.dirty_slots > 0 || summary->hinted_ms != NULL)
+    if (summary->totals.dirty_slots > 0 || summary->totals.fed_slots > 0 ||
+        summary->hinted_ms != NULL)
         memset(summary->peers, 0, sizeof(summary->peers));
     summary->totals = (struct summary_totals){
         .entries_sent = sets->entries_sent,
         .entries_applied = sets->entries_applied,
+        .feeder_failures = sets->feeder_failures,
     };
     for (uint32_t i = 0; i < present->own_count; i++) {
         const struct local_set *local = present->views[present->own[i]].local;

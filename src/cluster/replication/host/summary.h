@@ -35,7 +35,8 @@ struct summary_set summary_of_slot(const struct sets *sets, uint32_t slot);
 
 struct summary_peer {
     uint32_t dirty_slots;
-    uint64_t hints; /* those that wait for it */
+    uint32_t fed_slots; /* in which it is this node's feeder */
+    uint64_t hints;     /* those that wait for it */
 };
 
 struct summary_peer summary_of_peer(const struct sets *sets, uint32_t node);
@@ -51,6 +52,7 @@ struct summary_prepares {
 struct summary_totals {
     struct summary_prepares prepares;
     uint32_t dirty_slots; /* for at least one peer */
+    uint32_t fed_slots;   /* that this node gets from feeders */
     uint32_t leaderless;  /* slots of this node's sets without a primary */
     uint32_t stranded;    /* unsettled slots that need absent owners or space */
     bool awaits_copy;     /* see rset_awaits_copy() */
@@ -58,6 +60,7 @@ struct summary_totals {
     int64_t oldest_hint_ms;   /* wall time; 0: there is no hint */
     uint64_t entries_sent;    /* counted once for each follower */
     uint64_t entries_applied; /* as a follower */
+    uint64_t feeder_failures;
 };
 
 struct summary_totals summary_totals(const struct sets *sets);

@@ -3,6 +3,7 @@
 #include "bus/wire.h"
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/check.h"
+#include "cluster/replication/host/distance.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/local_set.h"
@@ -318,6 +319,7 @@ sets_upkeep_tick(struct sets *sets)
         if (now_ms >= sets->horizon_ms && may_change_keys(local))
             raise_horizon(local);
         read_leases_allow(local);
+        distance_update_set(local);
         rset_tick(local->log);
     }
     if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;

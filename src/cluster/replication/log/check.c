@@ -4,6 +4,7 @@
  */
 #include "cluster/replication/log/check.h"
 
+#include "base/feature_level.h"
 #include "cluster/replication/log/state.h"
 
 static const struct set_status *
@@ -72,11 +73,15 @@ void
 set_check_send(struct rset *set, uint32_t to, enum set_body kind)
 {
     const struct set_owner *owner = &set->owners[to];
+    const _Atomic uint32_t *level = set->options.feature_level;
 
     set->history.sent_round = max_u64(set->history.sent_round, owner->round);
     if (set->history.is_started) check_is_saved(set);
-    if (set->own->role == SET_PRIMARY && kind != SET_BODY_ENTRIES)
+    if ((set->own->role == SET_PRIMARY || set_feeds(set, to)) &&
+        kind != SET_BODY_ENTRIES)
         ASSERT_RULE(10, owner->stream.sent == set->own->position.index);
+    if (level != NULL && *level < FEATURE_LEVEL_11)
+        ASSERT_RULE(20, set->own->may_be_fed == 0);
 }
 
 void
@@ -216,13 +221,31 @@ set_check_append(const struct rset *set, const struct set_entry *entry)
 void
 set_check_follow(struct rset *set, uint32_t from, enum set_body kind)
 {
-    const struct set_owner *primary = &set->owners[from];
+    const struct set_owner *sender = &set->owners[from];
+    const struct set_status *status = &sender->status;
 
-    ASSERT_RULE(5, primary->status.role == SET_PRIMARY &&
-                       primary->status.promise == set->own->promise);
-    if (set->is_receiving && kind != SET_BODY_BEGIN)
-        ASSERT_RULE(10, primary->received == set->history.repair_message + 1);
-    set->history.repair_message = primary->received;
+    ASSERT_RULE(5, status->promise == set->own->promise);
+    if (status->role != SET_PRIMARY) {
+        ASSERT_RULE(5, set->own->feeder == from + 1);
+        ASSERT_RULE(16, status->position.tenure == status->promise &&
+                            !status->is_repairing && status->feeder == 0);
+    }
+    if (set->is_receiving && kind != SET_BODY_BEGIN) {
+        ASSERT_RULE(17, from == set->history.repair_source);
+        ASSERT_RULE(10, sender->received == set->history.repair_message + 1);
+    }
+    set->history.repair_message = sender->received;
+}
+
+void
+set_check_repair(struct rset *set, uint32_t from)
+{
+    const struct set_status *source = status_of(set, from);
+
+    set->history.repair_source = from;
+    ASSERT_RULE(17, !position_less(source->position, claim_of(set->own)));
+    if (source->role != SET_PRIMARY)
+        ASSERT_RULE(19, !set->has_provisional && !set->own->is_forked);
 }
 
 void
@@ -254,7 +277,7 @@ check_commit(const struct rset *set)
     const struct set_status *own = set->own;
     struct position entry = {own->promise, own->commit};
     uint32_t copies = 0, copies_with_holders = 0;
-    bool primary_has_holders = true;
+    bool primary_has_holders = true, knows_holders = true;
 
     ASSERT_RULE(6, own->position.tenure == own->promise);
     for (uint32_t i = 0; i < set->options.owners; i++) {
@@ -264,7 +287,11 @@ check_commit(const struct rset *set)
         if (copy->role == SET_PRIMARY) {
             if (copy != own && copy->commit >= entry.index) return;
             primary_has_holders = holders_have(set, i, entry);
+            knows_holders = copy->position.index >= entry.index;
         }
+        if (own->feeder == i + 1 && copy->position.tenure == entry.tenure &&
+            copy->commit >= entry.index)
+            return;
         if (!set_is_voter(set, i) || !is_whole(copy) ||
             copy->synced.tenure != entry.tenure ||
             copy->synced.index < entry.index)
@@ -275,6 +302,7 @@ check_commit(const struct rset *set)
     ASSERT_RULE(6, copies >= set->options.quorum);
     ASSERT_RULE(8, copies_with_holders >= set->options.quorum);
     ASSERT_RULE(8, primary_has_holders);
+    ASSERT_RULE(18, knows_holders);
 }
 
 void
@@ -308,6 +336,9 @@ set_check_event(struct rset *set)
     ASSERT_RULE(11, own->may_have_lost || !past->is_doubted);
     if (own->promise > past->promise && set->has_provisional)
         ASSERT_RULE(12, own->is_withholding);
+    if (own->may_be_fed != 0)
+        ASSERT_RULE(20, own->role == SET_PRIMARY && !set->is_stalled &&
+                            own->commit >= set->first_index);
 
     past->promise = own->promise;
     past->commit = own->commit;

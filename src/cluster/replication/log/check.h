@@ -23,6 +23,7 @@ struct set_history {
     struct position durable; /* it may acknowledge this much */
     uint64_t sent_round;     /* the highest that any message has carried */
     uint64_t repair_message; /* the sequence of the repair's last message */
+    uint32_t repair_source;
     struct {
         uint64_t run;           /* that sent the status which we have */
         uint64_t granted_to_us; /* the latest of our requests for a lease */
@@ -38,6 +39,7 @@ void set_check_recovery(struct rset *set);
 void set_check_append(const struct rset *set, const struct set_entry *entry);
 void set_check_apply(const struct rset *set, const struct set_entry *entry);
 void set_check_send(struct rset *set, uint32_t to, enum set_body kind);
+void set_check_repair(struct rset *set, uint32_t from);
 void set_check_follow(struct rset *set, uint32_t from, enum set_body kind);
 
 /* After the change. */

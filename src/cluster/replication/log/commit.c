@@ -76,13 +76,19 @@ static uint64_t
 known_commit(const struct rset *set)
 {
     uint64_t commit = quorum_index(set, true);
+    uint32_t feeder = set->own->feeder;
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
-        if (status->role == SET_PRIMARY && status->promise == set->own->promise)
-            commit = max_u64(cap_by_holders(set, i, commit), status->commit);
+        if (status->role != SET_PRIMARY || status->promise != set->own->promise)
+            continue;
+        /* A feeder's entries can overtake the primary's news of a holder. */
+        commit = min_u64(commit, status->position.index);
+        commit = max_u64(cap_by_holders(set, i, commit), status->commit);
     }
+    if (UNLIKELY(feeder != 0) && set_is_fed_by(set, feeder - 1))
+        commit = max_u64(commit, set->owners[feeder - 1].status.commit);
     return commit;
 }
 

@@ -78,14 +78,18 @@ take_entries(struct rset *set, struct bytes body)
     return ERR_OK;
 }
 
-/* The copy keeps its last whole position, and goes on voting with it. */
+/* The copy keeps its last whole position, and goes on voting with it. With
+ * feeders, it can be ahead of the position at which the repair began. */
 static int
-begin_repair(struct rset *set, const struct set_message *message)
+begin_repair(struct rset *set, uint32_t from, const struct set_message *message)
 {
-    if (set->own->is_withholding) {
+    if (set->own->is_withholding ||
+        position_less(message->status.position, set_status_claim(set->own))) {
+        set->is_receiving = false;
         set_peers_restart_streams(set);
         return ERR_OK;
     }
+    CHECK_RULES(set_check_repair(set, from));
     if (!set_copy_read_records(set, message->body)) return ERR_SYNTAX;
     set->own->is_forked = false;
     set->is_receiving = true;
@@ -107,16 +111,51 @@ end_repair(struct rset *set)
     set_copy_save(set);
 }
 
+/* A feeder passes the question on, and the answers go to the primary. */
+static void
+take_check(struct rset *set, uint32_t from, const struct set_message *message)
+{
+    const struct rset_host *host = set->options.host;
+
+    if (message->status.role != SET_PRIMARY) from = set_peers_leader(set);
+    if (host->receive_check == NULL || from == RSET_NO_OWNER ||
+        !position_equal(set->own->position, message->status.position))
+        return;
+    if (set_status_is_whole(set->own))
+        host->receive_check(set->options.context, from, message->body);
+    for (uint32_t i = 0; set->own->can_feed && i < set->options.owners; i++)
+        (void)set_stream_send_check(set, i, message->body);
+}
+
+/* A repair's entries must keep their places between its pieces. So only the
+ * feeder repairs a copy that has one, and the primary learns of the loss. */
+static bool
+takes_while_fed(struct rset *set, uint32_t from,
+                const struct set_message *message)
+{
+    bool has_body = message->kind != SET_BODY_ENTRIES || message->body.size > 0;
+
+    if (message->status.role != SET_PRIMARY) {
+        if (has_body) set->feed.stall_ticks = 0;
+        return true;
+    }
+    if (!set->own->is_repairing && message->kind != SET_BODY_BEGIN) return true;
+    if (has_body) set_peers_restart_stream(set, from);
+    return false;
+}
+
 int
 set_follow_receive(struct rset *set, uint32_t from,
                    const struct set_message *message)
 {
-    CHECK_RULES(set_check_follow(set, from, message->kind));
-    if (set->recovery_end.tenure == 0)
+    if (set->recovery_end.tenure == 0 && message->status.role == SET_PRIMARY)
         set->recovery_end = message->status.position;
+    if (UNLIKELY(set->own->feeder != 0) && !takes_while_fed(set, from, message))
+        return ERR_OK;
+    CHECK_RULES(set_check_follow(set, from, message->kind));
     switch (message->kind) {
     case SET_BODY_ENTRIES: return take_entries(set, message->body);
-    case SET_BODY_BEGIN: return begin_repair(set, message);
+    case SET_BODY_BEGIN: return begin_repair(set, from, message);
     case SET_BODY_PIECE:
         if (set->is_receiving) {
             set->options.host->receive_piece(set->options.context, from,
@@ -126,14 +165,7 @@ set_follow_receive(struct rset *set, uint32_t from,
     case SET_BODY_END:
         if (set->is_receiving) end_repair(set);
         break;
-    case SET_BODY_CHECK:
-        if (set->options.host->receive_check != NULL &&
-            set_status_is_whole(set->own) &&
-            position_equal(set->own->position, message->status.position)) {
-            set->options.host->receive_check(set->options.context, from,
-                                             message->body);
-        }
-        break;
+    case SET_BODY_CHECK: take_check(set, from, message); break;
     }
     return ERR_OK;
 }

@@ -12,7 +12,10 @@ enum {
     DISK_UNIT = 256,     /* times the enum rset_disk */
     AWAITED_UNIT = 1024, /* times the awaited rank */
     HAS_DECLINED = 4096,
-    ALL_FLAGS = 2 * HAS_DECLINED - 1
+    CAN_FEED = 8192,
+    FEEDER_UNIT = 16384,
+    FED_UNIT = 16 * FEEDER_UNIT, /* times the mask may_be_fed */
+    ALL_FLAGS = 256 * FED_UNIT - 1
 };
 
 /* Far above any real index, and far from overflow. */
@@ -61,6 +64,9 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (uint32_t)status->disk * DISK_UNIT |
                              (uint32_t)status->awaited_rank * AWAITED_UNIT |
+                             (uint32_t)status->feeder * FEEDER_UNIT |
+                             (uint32_t)status->may_be_fed * FED_UNIT |
+                             (status->can_feed ? CAN_FEED : 0U) |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
@@ -96,6 +102,9 @@ set_status_read(struct wire_reader *in)
     status.is_forked = flags & IS_FORKED;
     status.is_withholding = flags & IS_WITHHOLDING;
     status.has_declined = flags & HAS_DECLINED;
+    status.can_feed = flags & CAN_FEED;
+    status.feeder = (uint8_t)(flags % FED_UNIT / FEEDER_UNIT);
+    status.may_be_fed = (uint8_t)(flags / FED_UNIT);
     status.disk = (uint8_t)(flags % AWAITED_UNIT / DISK_UNIT);
     status.awaited_rank = (uint8_t)(flags % HAS_DECLINED / AWAITED_UNIT);
     if (status.disk > RSET_DISK_FULL || status.awaited_rank > RSET_FIRST_CHOICE)
@@ -159,7 +168,8 @@ set_message_read(struct bytes bytes, uint32_t owners,
         message->runs[i] = wire_varint(&in);
     message->status = set_status_read(&in);
     kind = read_at_most(&in, HAS_LEASE + SET_BODY_CHECK);
-    if (kind % HAS_LEASE > SET_BODY_CHECK) return false;
+    if (kind % HAS_LEASE > SET_BODY_CHECK || message->status.feeder > owners)
+        return false;
     if (kind >= HAS_LEASE) read_lease(&in, owners, &message->status.lease);
     message->kind = (enum set_body)(kind % HAS_LEASE);
     message->body = wire_rest(&in);

@@ -56,6 +56,10 @@ struct set_status {
     bool is_withholding; /* it must deliver those before it is repaired */
     bool has_declined;   /* the next entry; only from feature level 5 */
     uint8_t disk;        /* its enum rset_disk */
+    /* These three are zero below feature level 11, and in one data centre. */
+    uint8_t may_be_fed; /* from a primary: a bit for each such follower */
+    uint8_t feeder;     /* 1 + the neighbour that is to send it the log, or 0 */
+    bool can_feed;      /* it has no feeder, and a prefix of the tenure's log */
     uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
     uint8_t awaited_rank;  /* of another owner that it expects to stand */
     struct set_lease_status lease;
@@ -70,7 +74,7 @@ set_status_has_same_flags(const struct set_status *a,
         SIZE = offsetof(struct set_status, awaited_rank) + 1 - FROM
     };
 
-    _Static_assert(SIZE == 2 * sizeof(enum set_role) + 10, "no padding");
+    _Static_assert(SIZE == 2 * sizeof(enum set_role) + 13, "no padding");
     return memcmp((const char *)a + FROM, (const char *)b + FROM, SIZE) == 0;
 }
 

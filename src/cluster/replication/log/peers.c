@@ -29,11 +29,18 @@ set_peers_ask(struct rset *set, uint32_t owner)
 
 /* A gap in the sequence has that effect. */
 void
+set_peers_restart_stream(struct rset *set, uint32_t from)
+{
+    set->owners[from].sent++;
+    set->owners[from].must_tell = true;
+}
+
+/* A neighbour that we feed would take the gap for a lost piece. */
+void
 set_peers_restart_streams(struct rset *set)
 {
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        set->owners[i].sent++;
-        set->owners[i].must_tell = true;
+        if (!set_feeds(set, i)) set_peers_restart_stream(set, i);
     }
 }
 
@@ -92,7 +99,9 @@ set_peers_tick(struct rset *set)
 
         if (i == set->options.self || set_is_removed(set, i) ||
             (owner->told.commit == own->commit &&
-             owner->told.trimmed == own->trimmed))
+             owner->told.trimmed == own->trimmed &&
+             (owner->stream.state != STREAM_FED ||
+              position_equal(owner->told.position, own->position))))
             continue;
         owner->must_tell = true;
         set_peers_changed(set);
@@ -130,10 +139,14 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         !set_status_has_same_flags(told, own) || has_lease_news(set, owner))
         return true;
     if (own->role == SET_PRIMARY) {
+        if (owner->stream.state == STREAM_FED) return false; /* until a tick */
         if (told->commit != own->commit && !infers_commit(set, owner))
             return true;
+    } else if (set_feeds(set, to)) {
+        if (told->commit != own->commit || told->trimmed != own->trimmed)
+            return true;
     } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to &&
-               !awaits_our_position(set, to)) {
+               own->feeder != to + 1 && !awaits_our_position(set, to)) {
         return false; /* followers do not need each other's progress */
     }
     return !position_equal(told->position, own->position) ||
@@ -235,12 +248,22 @@ learn_runs(struct rset *set, const uint64_t *runs)
                                     .must_tell = true,
                                     .sent = owner->sent,
                                     .round = owner->round};
+        if (set->own->feeder == i + 1) set->is_receiving = false;
         has_learned = true;
     }
     if (!has_learned) return;
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].takes_delta = false;
     set_copy_save(set);
+}
+
+/* Return true if a repair of this copy would come from that owner. */
+static bool
+is_source(const struct rset *set, uint32_t from,
+          const struct set_status *status)
+{
+    if (set->own->feeder != 0) return set->own->feeder == from + 1;
+    return status->role == SET_PRIMARY && status->promise == set->own->promise;
 }
 
 static bool
@@ -258,9 +281,7 @@ hear(struct rset *set, uint32_t from, const struct set_message *message)
     if (message->sequence != owner->received + 1) {
         /* A piece may be missing, in either direction. */
         owner->stream.state = STREAM_NONE;
-        if (message->status.role == SET_PRIMARY &&
-            message->status.promise == set->own->promise)
-            set->is_receiving = false;
+        if (is_source(set, from, &message->status)) set->is_receiving = false;
     }
     owner->received = message->sequence;
     owner->is_heard = true;

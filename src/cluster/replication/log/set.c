@@ -77,6 +77,7 @@ elect(struct rset *set)
 {
     set->has_delayed_election = set->executing > 0 && !rset_is_steady(set);
     if (!set->has_delayed_election) set_election_advance(set);
+    if (UNLIKELY(set->feed.distant != 0)) set_feed_choose(set);
 }
 
 /* The rules depend only on the state, not on the event that changed it. */
@@ -98,6 +99,7 @@ advance(struct rset *set)
         set_stream_spare(set, able);
     }
     (set->leases.is_active ? commit_with_leases : set_commit_advance)(set);
+    if (UNLIKELY(set->feed.distant != 0)) set_feed_allow(set);
     report_change(set);
 }
 
@@ -407,7 +409,7 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
     if (heard > 0) {
         /* Only a whole status can bring a new primary for its entries. */
         if (!set_message_is_delta(bytes)) elect(set);
-        if (set_follow_is_primary(set, from)) {
+        if (set_follow_is_primary(set, from) || set_is_fed_by(set, from)) {
             error = set_follow_receive(set, from, &message);
             if (set->pace == PACE_CATCHING_UP &&
                 set->own->position.index >= message.status.commit)
@@ -450,7 +452,8 @@ rset_flush(struct rset *set, uint32_t to, size_t budget)
 {
     ASSERT(is_peer(set, to));
     if (budget == 0 || set_is_removed(set, to)) return;
-    if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
+    if (set->own->role == SET_PRIMARY || set_feeds(set, to))
+        set_stream_flush(set, to, budget);
     if (set_peers_has_news(set, to))
         set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
 }
@@ -460,6 +463,7 @@ rset_tick(struct rset *set)
 {
     set_election_tick(set);
     set_stream_tick(set);
+    if (set->feed.distant != 0) set_feed_tick(set);
     set_peers_tick(set);
 }
 
@@ -467,9 +471,12 @@ bool
 rset_send_piece(struct rset *set, uint32_t to, struct bytes piece)
 {
     ASSERT(is_peer(set, to));
-    if (set->own->role == SET_PRIMARY)
+    if (!set->own->is_repairing)
         return set_stream_send(set, to, SET_BODY_PIECE, piece);
-    if (!set->is_receiving || !set_follow_is_primary(set, to)) return false;
+    if (!set->is_receiving ||
+        !(set->own->feeder != 0 ? set_is_fed_by(set, to)
+                                : set_follow_is_primary(set, to)))
+        return false;
     set_peers_send(set, to, SET_BODY_PIECE, piece);
     return true;
 }
@@ -589,7 +596,8 @@ rset_seal(struct rset *set)
 
     ASSERT(set->sessions.seal.index == 0);
     (void)append(set, &entry);
-    if (set->leases.is_active) advance(set); /* to release its own */
+    /* To release its own lease, and send the seal to all owners itself. */
+    if (set->leases.is_active || set->own->may_be_fed != 0) advance(set);
 }
 
 void

@@ -37,8 +37,9 @@ struct rset_host {
      * any later change is durable. */
     void (*save)(void *context);
 
-    /* At the primary: start comparing keys with `follower`. This replaces any
-     * earlier comparison. Keys must be replaced one by one, never cleared. */
+    /* At the primary or a feeder: start comparing keys with `follower`. This
+     * replaces any earlier comparison. Keys must be replaced one by one, never
+     * cleared. */
     void (*begin_repair)(void *context, uint32_t follower);
     /* At either end: a piece from rset_send_piece(). */
     void (*receive_piece)(void *context, uint32_t from, struct bytes piece);
@@ -148,6 +149,10 @@ void rset_prefer(struct rset *set, enum rset_rank rank);
 /* Reads ask these owners last; a bit for each. With its own bit, a primary
  * hands over however long its writes must pause for that. */
 void rset_avoid(struct rset *set, uint32_t owners);
+/* These owners are in other data centres; a bit for each. Away from the
+ * primary, one owner gets the entries and feeds its neighbours. All pass the
+ * same `turn`, which varies that owner by set. Call it after rset_start(). */
+void rset_note_distant(struct rset *set, uint32_t owners, uint32_t turn);
 /* Return a bit for each owner that says it may have lost entries. */
 uint32_t rset_doubted(const struct rset *set);
 
@@ -375,7 +380,7 @@ void rset_catch_up(struct rset *set);
 /* Send part of the comparison. Keys in it must be the current ones. Returns
  * false if the repair with that owner has ended or was abandoned. */
 bool rset_send_piece(struct rset *set, uint32_t to, struct bytes piece);
-/* At the primary: every difference has been sent. */
+/* At the repair's source: every difference has been sent. */
 void rset_end_repair(struct rset *set, uint32_t follower);
 /* Send a message between the primary and a whole follower, which gets it only
  * at the position that the primary has now. Returns false if it was not sent.
@@ -415,6 +420,13 @@ bool rset_is_established(const struct rset *set);
 bool rset_is_repairing(const struct rset *set);
 uint64_t rset_last_index(const struct rset *set);
 uint64_t rset_later_run(const struct rset *set);
+
+struct rset_feeder {
+    uint32_t owner;    /* that feeds this one, or RSET_NO_OWNER */
+    uint64_t failures; /* feeders that stalled or became unreachable */
+};
+
+struct rset_feeder rset_feeder(const struct rset *set);
 
 /* Another owner, as the primary sees it. */
 struct rset_follower {

@@ -7,13 +7,14 @@
 #include "cluster/replication/log/check.h"
 #include "cluster/replication/log/sessions.h"
 
-/* What a primary sends to one follower. */
+/* What a primary or feeder sends to one follower. */
 struct set_stream {
     enum {
         STREAM_NONE,
         STREAM_PROBING, /* waiting for a status that echoes `round` */
         STREAM_ENTRIES,
         STREAM_REPAIR, /* entries and pieces; it began in `round` */
+        STREAM_FED,    /* the primary leaves that to the follower's feeder */
     } state;
     uint64_t round;
     uint64_t sent; /* the last index */
@@ -51,6 +52,15 @@ struct set_leases {
     struct set_holder holders[RING_OWNERS_MAX];
 };
 
+struct set_feed {
+    uint32_t distant;     /* see rset_note_distant() */
+    uint32_t first;       /* in the order of neighbours that may feed */
+    uint32_t stall_ticks; /* for which the feeder has brought nothing */
+    uint32_t shunned;     /* neighbours that have stalled */
+    uint32_t shun_ticks;  /* until those may feed again */
+    uint64_t failures;
+};
+
 struct set_owner {
     struct set_status status; /* its latest; zeroed unless `is_heard` */
     uint64_t run;
@@ -66,6 +76,7 @@ struct set_owner {
     uint64_t round;   /* the last that we asked it to echo */
     struct set_stream stream;
     int32_t repair_ticks; /* for which it has needed a repair; see stream.c */
+    uint64_t wrong_round; /* in which rset_repair() began; 0: it has ended */
 
     struct set_holding holding;
     uint64_t grant; /* the last request of this run that we have granted */
@@ -117,6 +128,7 @@ struct rset {
     struct position recovery_end;
 
     uint64_t jump_index; /* see set_copy_jump() */
+    struct set_feed feed;
     struct set_leases leases;
     struct set_history history;
 
@@ -209,6 +221,25 @@ set_status_is_whole(const struct set_status *status)
            !position_less(status->position, status->floor);
 }
 
+/* Return true at a follower that passes the log on to this neighbour. */
+static inline bool
+set_feeds(const struct rset *set, uint32_t to)
+{
+    const struct set_status *status = &set->owners[to].status;
+
+    return set->own->can_feed && status->feeder == set->options.self + 1 &&
+           status->promise == set->own->promise;
+}
+
+static inline bool
+set_is_fed_by(const struct rset *set, uint32_t from)
+{
+    const struct set_status *status = &set->owners[from].status;
+
+    return set->own->feeder == from + 1 && status->can_feed &&
+           status->promise == set->own->promise;
+}
+
 /* Return how many more owners of a scope's group must join those in `have`. */
 static inline uint32_t
 set_scope_lacks(const struct rset *set, const struct rset_scope *scope,
@@ -288,8 +319,9 @@ int64_t set_lease_next_ms(const struct rset *set, int64_t now_ms);
 uint32_t set_peers_leader(const struct rset *set);
 /* Have `owner` answer with a status that echoes a new round. */
 uint64_t set_peers_ask(struct rset *set, uint32_t owner);
-/* Have the primary decide again how this copy catches up. */
+/* Have the primary and the feeder decide again how this copy catches up. */
 void set_peers_restart_streams(struct rset *set);
+void set_peers_restart_stream(struct rset *set, uint32_t from);
 /* Tell the links that a flush may be due. */
 void set_peers_changed(const struct rset *set);
 /* Make due the changes that wait for the next message. */
@@ -320,7 +352,14 @@ void set_election_tick(struct rset *set);
 /* At the primary: the voters that can follow its backlog and acknowledge it. */
 uint32_t set_fork_able_owners(const struct rset *set);
 
-/* ---- stream.c: the primary's side of replication and repair ---- */
+/* ---- feed.c: only needed while some owner is distant ---- */
+
+/* Call the first after each election step, and the second after each commit. */
+void set_feed_choose(struct rset *set);
+void set_feed_allow(struct rset *set);
+void set_feed_tick(struct rset *set);
+
+/* ---- stream.c: the sending side of replication and repair ---- */
 
 /* Decide which followers are spared because their disks are full. */
 void set_stream_spare(struct rset *set, uint32_t able);
@@ -342,6 +381,7 @@ bool set_stream_repair(struct rset *set, uint32_t follower);
 /* ---- follow.c: the follower's side ---- */
 
 bool set_follow_is_primary(const struct rset *set, uint32_t owner);
+/* `from` is the primary or the feeder. */
 WARN_UNUSED int set_follow_receive(struct rset *set, uint32_t from,
                                    const struct set_message *message);
 /* End the doubt about lost entries, if the other owners allow it. */

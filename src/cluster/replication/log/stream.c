@@ -1,6 +1,7 @@
 /*
- * stream.c - the primary's side of replication: send each follower the entries
- * that it lacks, or repair it if the backlog does not continue its copy.
+ * stream.c - the side of the primary, or of a feeder: send each follower the
+ * entries that it lacks, or repair it if the backlog does not continue its
+ * copy.
  */
 #include "cluster/replication/log/state.h"
 
@@ -15,6 +16,24 @@ needs_repair(const struct rset *set, const struct set_status *status)
 {
     return status->is_repairing || status->has_declined ||
            !set_copy_continues(set, status->position);
+}
+
+/* At the primary: return true if a whole follower gets entries from a feeder.
+ */
+static bool
+is_fed(const struct rset *set, uint32_t follower)
+{
+    const struct set_owner *owner = &set->owners[follower];
+
+    return set->own->role == SET_PRIMARY && owner->is_reachable &&
+           owner->stream.state == STREAM_FED && owner->status.feeder != 0 &&
+           set_status_is_whole(&owner->status);
+}
+
+static bool
+is_source_for(const struct rset *set, uint32_t follower)
+{
+    return set->own->role == SET_PRIMARY || set_feeds(set, follower);
 }
 
 /* Followers count too, so that a new primary knows of a long repair at once. */
@@ -40,7 +59,8 @@ void
 set_stream_expect_long_repairs(struct rset *set)
 {
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        if (set_stream_is_following(set, i) && !(set->avoided >> i & 1))
+        if ((set_stream_is_following(set, i) || is_fed(set, i)) &&
+            !(set->avoided >> i & 1))
             set->owners[i].repair_ticks = -OVERSIZED_PATIENCE_TICKS;
     }
 }
@@ -92,6 +112,18 @@ may_overwrite(const struct rset *set, uint32_t follower)
     return others < set->options.quorum;
 }
 
+/* A feeder needs all that the copy has acknowledged. It overwrites a whole one
+ * only if this tenure has committed an entry that the copy lacks. The first
+ * entry has committed, or the primary would not allow feeders. */
+static bool
+may_fill(const struct rset *set, const struct set_status *status)
+{
+    return !position_less(set->own->position, set_status_claim(status)) &&
+           (!set_status_is_whole(status) ||
+            status->position.tenure != set->own->promise ||
+            set->own->commit > status->position.index);
+}
+
 static void
 begin_repair(struct rset *set, uint32_t to)
 {
@@ -129,7 +161,9 @@ choose(struct rset *set, uint32_t to)
     if (!needs_repair(set, status)) {
         stream->state = STREAM_ENTRIES;
         stream->sent = status->position.index;
-    } else if (!status->is_withholding && may_overwrite(set, to)) {
+    } else if (!status->is_withholding &&
+               (set->own->role == SET_PRIMARY ? may_overwrite(set, to)
+                                              : may_fill(set, status))) {
         begin_repair(set, to);
     }
 }
@@ -226,10 +260,38 @@ set_stream_spare(struct rset *set, uint32_t able)
     }
 }
 
+/* When the feeding ends, the entries after the follower's last status can go at
+ * once, since it ignores those that it has. A repair needs a fresh status. */
+static NOINLINE bool
+is_left_to_feeder(struct rset *set, uint32_t to)
+{
+    const struct set_status *status = &set->owners[to].status;
+    struct set_stream *stream = &set->owners[to].stream;
+
+    if (set->own->role != SET_PRIMARY) return false;
+    if (status->feeder != 0 && status->promise == set->own->promise &&
+        (set->own->may_be_fed >> to & 1)) {
+        stream->state = STREAM_FED;
+    } else if (stream->state == STREAM_FED) {
+        bool is_known =
+            status->echo >= stream->round && !needs_repair(set, status);
+
+        stream->state = is_known ? STREAM_ENTRIES : STREAM_NONE;
+        stream->sent = status->position.index;
+    }
+    return stream->state == STREAM_FED;
+}
+
 void
 set_stream_flush(struct rset *set, uint32_t to, size_t budget)
 {
+    const struct set_owner *owner = &set->owners[to];
+
     if (set->spared >> to & 1) return;
+    if (UNLIKELY(owner->status.feeder != 0 ||
+                 owner->stream.state == STREAM_FED) &&
+        is_left_to_feeder(set, to))
+        return;
     choose(set, to);
     /* Executing writes may have been appended as a repair began. */
     if (set->owners[to].stream.state != STREAM_PROBING &&
@@ -242,7 +304,7 @@ set_stream_is_repairing(const struct rset *set, uint32_t follower)
 {
     const struct set_stream *stream = &set->owners[follower].stream;
 
-    return set->own->role == SET_PRIMARY && stream->state == STREAM_REPAIR &&
+    return is_source_for(set, follower) && stream->state == STREAM_REPAIR &&
            stream->sent >= set->base.index;
 }
 
@@ -262,7 +324,7 @@ set_stream_is_following(const struct rset *set, uint32_t follower)
 {
     const struct set_owner *owner = &set->owners[follower];
 
-    return set->own->role == SET_PRIMARY && owner->is_reachable &&
+    return is_source_for(set, follower) && owner->is_reachable &&
            owner->stream.state == STREAM_ENTRIES &&
            owner->stream.sent >= set->base.index &&
            set_status_is_whole(&owner->status);
@@ -274,8 +336,8 @@ set_stream_drain(struct rset *set, uint32_t to)
     if (set_stream_is_following(set, to)) send_entries(set, to, SIZE_MAX);
 }
 
-bool
-set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
+static bool
+takes_check(const struct rset *set, uint32_t to)
 {
     const struct set_owner *owner = &set->owners[to];
     size_t behind = 0;
@@ -287,6 +349,16 @@ set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
         behind += byte_queue_at(&set->backlog, i - set->base.index)->size;
         if (behind > CHECK_BEHIND_BYTES) return false;
     }
+    return true;
+}
+
+/* A follower that is fed gets the one that its feeder is sent. */
+bool
+set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
+{
+    if (is_fed(set, to))
+        return takes_check(set, set->owners[to].status.feeder - 1U);
+    if (!takes_check(set, to)) return false;
     send_entries(set, to, SIZE_MAX);
     set_peers_send(set, to, SET_BODY_CHECK, check);
     return true;
@@ -295,11 +367,20 @@ set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
 bool
 set_stream_repair(struct rset *set, uint32_t follower)
 {
-    if (!set_stream_is_following(set, follower)) return false;
+    if (set->own->role != SET_PRIMARY ||
+        !(set_stream_is_following(set, follower) || is_fed(set, follower)))
+        return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        if (set->owners[i].is_reachable && set_stream_is_repairing(set, i))
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable &&
+            (set_stream_is_repairing(set, i) ||
+             (owner->stream.state == STREAM_FED && owner->status.is_repairing)))
             return false;
     }
+    /* Its feeder may be wrong too. */
+    set->own->may_be_fed &= (uint8_t) ~(1U << follower);
     begin_repair(set, follower);
+    set->owners[follower].wrong_round = set->owners[follower].stream.round;
     return true;
 }

@@ -66,10 +66,11 @@ oneway_free(struct oneway *oneway)
     mem_free(oneway);
 }
 
+/* A feeder takes the primary's part. */
 static bool
-is_primary(const struct oneway *oneway)
+is_source(const struct oneway *oneway)
 {
-    return rset_info(oneway->set).holds_tenure;
+    return !rset_is_repairing(oneway->set);
 }
 
 static bool
@@ -104,8 +105,7 @@ oneway_step(struct oneway *oneway, uint32_t follower)
 
     if (oneway->sources[follower] == NULL) return REPAIR_IDLE;
     order_exclude(oneway->scope.store);
-    if (is_primary(oneway))
-        step = repair_source_step(oneway->sources[follower]);
+    if (is_source(oneway)) step = repair_source_step(oneway->sources[follower]);
     if (step == REPAIR_ABANDONED) drop_source(oneway, follower);
     return step;
 }
@@ -195,7 +195,7 @@ oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
                      int64_t now_ms)
 {
     order_exclude(oneway->scope.store);
-    if (is_primary(oneway)) return receive_at_primary(oneway, from, piece);
+    if (is_source(oneway)) return receive_at_primary(oneway, from, piece);
     if (piece.size > 0 && piece.data[0] == PIECE_START) {
         drop_sink(oneway);
         oneway->sink = repair_sink_new(

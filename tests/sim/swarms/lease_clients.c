@@ -72,7 +72,12 @@ check_version(struct lease_client *client, uint32_t at, uint64_t version)
 
     if (client->kind == GET_FLUSHED && version == 0)
         version = least + least % 2;
-    if (version >= least && version <= key->sent) {
+    if ((all->stale_nodes >> client->node & 1) && client->kind < INCR &&
+        (version <= key->sent || client->kind == GET_FLUSHED)) {
+        all->stale += version < least;
+        if (client->kind != GET_FLUSHED)
+            key->shown = max_u64(key->shown, version);
+    } else if (version >= least && version <= key->sent) {
         key->shown = max_u64(key->shown, version);
         if (repeats_key(client->kind)) client->least[1] = version;
     } else if (all->has_clock_fault &&

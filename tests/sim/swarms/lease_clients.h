@@ -34,6 +34,7 @@ struct lease_clients {
     bool is_resting;
     bool writes_need_all; /* so any node's trouble may fail them */
     bool has_clock_fault; /* leased reads may be stale */
+    uint32_t stale_nodes; /* all their reads may be; a bit for each */
     uint64_t stale;       /* and so many were */
     /* The last key is in database 1, and absent in its even versions. */
     struct lease_key keys[LEASE_COUNTERS + 1];

@@ -133,10 +133,11 @@ def test_ring_reports_follow_a_crash(make_ring):
         client.execute_command("NOSUCH")
     table = set(re.findall(r'{"(\w+)",', (
         TOP / "src/system/admin/metric_table.c").read_text()))
-    # These need TLS or a transfer; see below and test_console.py.
+    # These need TLS, a transfer or a feeder; see below, test_console.py and
+    # test_feeders.py.
     assert table - names_of(admin.metrics()) <= {
         "kula_tls_cert_expiry_timestamp_seconds", "kula_job_progress_ratio",
-        "kula_job_eta_seconds"}
+        "kula_job_eta_seconds", "kula_fed_slots"}
     ring[0].stop()
 
 

@@ -19,8 +19,10 @@ static bool
 allows_feeders(const struct rset *set)
 {
     const _Atomic uint32_t *level = set->options.feature_level;
+    const struct set_status *own = set->own;
 
-    return rset_is_established(set) && !set->is_stalled &&
+    return own->role == SET_PRIMARY && own->leader == SET_PRIMARY &&
+           own->commit >= set->first_index && !set->is_stalled &&
            set->sessions.seal.index == 0 &&
            (level == NULL || *level >= FEATURE_LEVEL_11);
 }

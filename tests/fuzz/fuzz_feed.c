@@ -94,7 +94,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hub_signals signals = {0};
     struct hub *hub = hub_new(1, seed, &signals);
     struct hub_client client = {.id = 1};
-    struct hub_reader reader = {.client = &client};
+    struct hub_reader *reader = hub_reader_new(&client);
     struct feed_packet next = {.epoch = EPOCH};
     struct hub_time time = {1, 1};
     enum topic_kind kind;
@@ -102,7 +102,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enable_events(hub);
     hub_set_ring(hub, &(struct hub_ring){1, false, &member, 1, false}, time);
     hub_add_client(hub, &client);
-    holder_init(&reader.keys, false);
     for (kind = 0; kind < TOPIC_KEY; kind++)
         ASSERT(hub_subscribe(hub, 0, kind, name));
     (void)hub_ship(hub, &wire, time);
@@ -111,7 +110,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint8_t action = wire_u8(&input);
         struct bytes bytes = wire_take(&input, wire_u8(&input));
 
-        hub_track(hub, &reader, name, 0);
+        hub_track(hub, reader, name, 0);
         if (action == 0) receive(hub, bytes, time, &next);
         if (action == 1) receive_data(hub, bytes, time, &next);
         if (action == 2)
@@ -122,7 +121,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     for (kind = 0; kind < TOPIC_KEY; kind++)
         hub_unsubscribe(hub, 0, kind, name);
-    hub_untrack(hub, &reader);
+    hub_reader_free(hub, reader);
     hub_remove_client(hub, &client);
     hub_free(hub);
     return 0;

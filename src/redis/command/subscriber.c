@@ -10,9 +10,8 @@ subscriber_of(struct cmd_env *env, struct client *client)
     if (subscriber != NULL) return subscriber;
     subscriber = client->subscriber = mem_must_zero(sizeof(*subscriber));
     subscriber->client = client;
-    subscriber->reader.client = &client->in_hub;
+    subscriber->reader = hub_reader_new(&client->in_hub);
     holder_init(&subscriber->topics, false);
-    holder_init(&subscriber->reader.keys, false);
     chain_init(&subscriber->in_confirming);
     chain_init(&subscriber->in_stale);
     chain_append(&env->subscribers, &subscriber->in_env);
@@ -26,6 +25,7 @@ subscriber_free(struct cmd_env *env, struct client *client)
     (void)subscriber_reset(env, client);
     chain_remove(&client->subscriber->in_env);
     chain_remove(&client->subscriber->in_confirming);
+    hub_reader_free(env->shared->hub, client->subscriber->reader);
     mem_free(client->subscriber);
     client->subscriber = NULL;
 }
@@ -108,7 +108,8 @@ subscriber_stop_tracking(struct cmd_env *env, struct client *client)
 
     if (!(client->flags & CLIENT_TRACKING)) return;
     remove_from(env, client, TOPIC_PREFIX);
-    hub_untrack(env->shared->hub, &subscriber->reader);
+    hub_reader_free(env->shared->hub, subscriber->reader);
+    subscriber->reader = hub_reader_new(&client->in_hub);
     chain_remove(&subscriber->in_stale);
     subscriber->tracking = 0;
     subscriber->redirect = subscriber->caching_for = 0;

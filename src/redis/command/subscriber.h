@@ -32,9 +32,9 @@ struct subscriber {
     enum hub_wait wait;
     struct chain in_awaiting; /* with HOLD_ARRIVAL */
     /* With CLIENT_TRACKING. */
-    struct hub_reader reader;
-    uint32_t tracking;    /* enum tracking_flag */
-    uint64_t redirect;    /* a client id, or 0 */
+    struct hub_reader *reader; /* owned */
+    uint32_t tracking;         /* enum tracking_flag */
+    uint64_t redirect;         /* a client id, or 0 */
     uint64_t caching_for; /* the client's command that CLIENT CACHING meant */
     uint64_t tracking_since; /* the ticket of CLIENT TRACKING ON */
     /* While it has stale keys; service/pushes.c. */

@@ -214,7 +214,7 @@ start(struct cmd_call *call, struct request *request)
     }
     subscriber->tracking = request->flags;
     subscriber->redirect = request->redirect;
-    atomic_store(&subscriber->reader.skips_own,
+    atomic_store(&subscriber->reader->skips_own,
                  (request->flags & TRACKING_NOLOOP) != 0);
     reply_ok(call->reply);
     call->env->shared->host->confirm(call);
@@ -345,7 +345,7 @@ track_keys(struct cmd_call *call, const struct cmd_spec *spec,
     if (arg_count > FEW_ARGS) at = mem_must_array(NULL, arg_count, sizeof(*at));
     count = cmd_keys(spec, args, arg_count, at);
     for (i = 0; i < count; i++) {
-        hub_track(shared->hub, &subscriber->reader, args[at[i]],
+        hub_track(shared->hub, subscriber->reader, args[at[i]],
                   (uint64_t)settings_int(shared->settings,
                                          SETTING_TRACKING_TABLE_MAX_KEYS));
     }

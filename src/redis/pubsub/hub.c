@@ -8,6 +8,24 @@
 
 enum { TRIM_KEYS = 10 * 1000, STALE_KEYS = 256 /* in one step */ };
 
+/* Untrack so many keys of retired readers, and free those that have none left.
+ */
+static void
+drain_retired(struct hub *hub, uint64_t budget)
+{
+    while (!chain_is_empty(&hub->retired)) {
+        struct hub_reader *reader =
+            CONTAINER_OF(hub->retired.next, struct hub_reader, in_retired);
+        struct chain *keys = &reader->keys.interests;
+
+        for (; budget > 0 && !chain_is_empty(keys); budget--)
+            topics_remove(&hub->tracked, INTEREST_IN_HOLDER(keys->next));
+        if (!chain_is_empty(keys)) return;
+        chain_remove(&reader->in_retired);
+        mem_free(reader);
+    }
+}
+
 struct hub *
 hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
         struct hub_signals *signals)
@@ -26,6 +44,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     topics_init(&hub->topics, &hub->key);
     topics_init(&hub->tracked, &hub->key);
     chain_init(&hub->peers);
+    chain_init(&hub->retired);
     chain_init(&hub->lanes);
     chain_init(&hub->publishing);
     for (i = 0; i < worker_count; i++)
@@ -42,6 +61,7 @@ hub_free(struct hub *hub)
     uint32_t i;
 
     waking_end(hub);
+    drain_retired(hub, UINT64_MAX);
     CHAIN_FOR_SAFE(link, next, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
@@ -182,6 +202,11 @@ trim(struct hub *hub, uint64_t most, uint32_t budget)
 {
     struct topics *tracked = &hub->tracked;
 
+    /* These make room too, and cost no client its cached key. */
+    if (!chain_is_empty(&hub->retired)) {
+        drain_retired(hub, budget);
+        return;
+    }
     for (; budget > 0 && most > 0 && tracked->topic_counts[TOPIC_KEY] > most;
          budget--)
         hub_route_invalidate(hub, TOPIC_OF(tracked->kinds[TOPIC_KEY].next), 0);
@@ -214,11 +239,27 @@ hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
     lock_drop(&hub->lock);
 }
 
-void
-hub_untrack(struct hub *hub, struct hub_reader *reader)
+struct hub_reader *
+hub_reader_new(const struct hub_client *client)
 {
+    struct hub_reader *reader = mem_must_zero(sizeof(*reader));
+
+    reader->client = client;
+    holder_init(&reader->keys, false);
+    return reader;
+}
+
+void
+hub_reader_free(struct hub *hub, struct hub_reader *reader)
+{
+    static const struct hub_client nobody;
+
     lock_take(&hub->lock);
-    topics_remove_holder(&hub->tracked, &reader->keys);
+    reader->client = &nobody;
+    reader->skips_own = false;
+    reader->forgotten_below = ++reader->epoch;
+    chain_insert_after(&hub->retired, &reader->in_retired);
+    drain_retired(hub, min_u64(reader->keys.counts[TOPIC_KEY], TRIM_KEYS));
     lock_drop(&hub->lock);
 }
 

@@ -23,6 +23,7 @@ struct hub_reader {
     uint64_t forgotten_below; /* the client has dropped the keys of those */
     const struct hub_client *client;
     _Atomic bool skips_own; /* NOLOOP */
+    struct chain in_retired;
 };
 
 struct hub *hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
@@ -57,7 +58,10 @@ uint64_t hub_ticket(struct hub *hub, uint32_t worker);
  * are invalidated, oldest first. */
 void hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
                uint64_t most);
-void hub_untrack(struct hub *hub, struct hub_reader *reader);
+struct hub_reader *hub_reader_new(const struct hub_client *client);
+/* Its client gets no more notices. If it has many keys, hub_track() and
+ * hub_trim_tracked() untrack them later. */
+void hub_reader_free(struct hub *hub, struct hub_reader *reader);
 /* Make all of the reader's present keys stale. This takes constant time. If
  * they are forgotten, the client has been told to drop them all. */
 void hub_make_stale(struct hub *hub, struct hub_reader *reader,

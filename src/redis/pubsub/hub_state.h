@@ -75,6 +75,7 @@ struct hub {
     struct buf head;      /* of the item that is being put into a feed */
     uint64_t feed_budget; /* see hub_limit_feeds() */
     struct buf setting;   /* of the last hub_announce() */
+    struct chain retired; /* freed readers that still have keys */
     struct chain lanes;
     size_t lane_bytes;         /* of filled places */
     uint64_t awaiting;         /* a bit per worker, for arrival_wake() */

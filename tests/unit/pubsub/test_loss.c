@@ -201,20 +201,48 @@ CASE(loss, silent_feeds_share_a_budget_and_the_largest_ends_first)
 CASE(loss, a_key_that_is_read_again_after_the_null_stays_tracked)
 {
     const struct hub_client client = {.id = 1};
-    struct hub_reader reader = {.client = &client};
+    struct hub_reader *reader = hub_reader_new(&client);
     struct buf notices = {0};
     struct bench b;
 
     bench_init(&b);
-    holder_init(&reader.keys, false);
-    hub_track(b.hub, &reader, BYTES_LIT("again"), 0);
-    hub_track(b.hub, &reader, BYTES_LIT("once"), 0);
-    hub_make_stale(b.hub, &reader, true);
-    hub_track(b.hub, &reader, BYTES_LIT("again"), 0);
-    cr_expect(hub_take_stale(b.hub, &reader, &notices, 100) == HUB_STALE_NONE);
-    cr_expect(notices.used == 0 && reader.keys.counts[TOPIC_KEY] == 1);
+    hub_track(b.hub, reader, BYTES_LIT("again"), 0);
+    hub_track(b.hub, reader, BYTES_LIT("once"), 0);
+    hub_make_stale(b.hub, reader, true);
+    hub_track(b.hub, reader, BYTES_LIT("again"), 0);
+    cr_expect(hub_take_stale(b.hub, reader, &notices, 100) == HUB_STALE_NONE);
+    cr_expect(notices.used == 0 && reader->keys.counts[TOPIC_KEY] == 1);
     cr_expect(topics_find(&b.hub->tracked, TOPIC_KEY, BYTES_LIT("again")) !=
               NULL);
-    hub_untrack(b.hub, &reader);
+    hub_reader_free(b.hub, reader);
+    hub_free(b.hub);
+}
+
+CASE(loss, the_keys_of_a_client_that_has_gone_are_untracked_in_steps)
+{
+    enum { KEYS = 35 * 1000 };
+    const struct hub_client client = {.id = 1};
+    struct hub_reader *gone = hub_reader_new(&client);
+    struct hub_reader *other = hub_reader_new(&client);
+    const uint32_t last = KEYS - 1;
+    const uint64_t *tracked;
+    struct bench b;
+
+    bench_init(&b);
+    tracked = &b.hub->tracked.topic_counts[TOPIC_KEY];
+    hub_track(b.hub, other, BYTES_LIT("oldest"), 0);
+    for (uint32_t i = 1; i < KEYS; i++)
+        hub_track(b.hub, gone, bytes_of(&i, sizeof(i)), 0);
+    hub_reader_free(b.hub, gone);
+    cr_assert(*tracked > KEYS / 2);
+    hub_send_one(b.hub, &(struct item){.type = ITEM_INVALIDATE,
+                                       .name = bytes_of(&last, sizeof(last))});
+    hub_track(b.hub, other, BYTES_LIT("newest"), 2);
+    for (uint32_t i = 0; i < 3; i++)
+        hub_trim_tracked(b.hub, 2);
+    cr_expect(*tracked == 2 && other->keys.counts[TOPIC_KEY] == 2);
+    cr_expect(b.hub->workers[0].queue.used == 0);
+    hub_reader_free(b.hub, other);
+    cr_expect(*tracked == 0);
     hub_free(b.hub);
 }

@@ -306,10 +306,9 @@ invalidate_all(struct pusher *pusher, struct subscriber *one)
 {
     struct hub *hub = worker_shared(pusher->worker)->hub;
 
-    hub_make_stale(hub, &one->reader, true);
+    hub_make_stale(hub, one->reader, true);
     chain_remove(&one->in_stale);
-    if (hub_take_stale(hub, &one->reader, &(struct buf){0}, 0) !=
-        HUB_STALE_NONE)
+    if (hub_take_stale(hub, one->reader, &(struct buf){0}, 0) != HUB_STALE_NONE)
         make_ready(pusher, one);
     invalidate(pusher, one, NULL);
 }
@@ -317,7 +316,7 @@ invalidate_all(struct pusher *pusher, struct subscriber *one)
 static void
 invalidate_by_name(struct pusher *pusher, struct subscriber *one)
 {
-    struct hub_reader *reader = &one->reader;
+    struct hub_reader *reader = one->reader;
 
     if (chain_is_empty(&one->in_stale) ||
         reader->forgotten_below == reader->epoch)
@@ -355,7 +354,7 @@ send_names(struct pusher *pusher, struct subscriber *one)
         takes_names(pusher, one) ? room_for_names(pusher, one->client) : 0;
     struct buf notices = {0};
     enum hub_stale left = hub_take_stale(worker_shared(pusher->worker)->hub,
-                                         &one->reader, &notices, room);
+                                         one->reader, &notices, room);
     struct bytes rest = buf_bytes(&notices);
     struct item notice;
 

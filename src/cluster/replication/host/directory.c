@@ -46,8 +46,10 @@ directory_set_mute(struct sets *sets, bool is_mute)
     if (sets->is_mute == is_mute) return;
     sets->is_mute = is_mute;
     sets->is_calm = false;
-    sets->config.log(sets->config.log_context,
-                     is_mute ? "replica sets: the commit log cannot be synced; "
+    if (is_mute || sets->present.own_count > 0)
+        sets->config.log(sets->config.log_context,
+                         is_mute
+                             ? "replica sets: the commit log cannot be synced; "
                                "the other members go on without this node"
                              : "replica sets: the commit log is synced again");
     for (uint32_t i = 0; i < sets->peer_count; i++)

@@ -363,3 +363,12 @@ durable_poll(struct sets *sets)
     durable->barrier = 0;
     return true;
 }
+
+void
+durable_lift_barrier(struct sets *sets)
+{
+    uint32_t at = 0;
+
+    ASSERT(sets_next_local(sets, &at) == NULL);
+    sets->durable->barrier = 0;
+}

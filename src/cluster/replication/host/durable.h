@@ -72,6 +72,9 @@ void durable_serve(struct sets *sets, uint64_t below_id);
 bool durable_commit(struct sets *sets);
 /* Act on what has been synced. The result is the same. */
 bool durable_poll(struct sets *sets);
+/* Stop waiting for the checkpoints. All their sets must have ended here, and no
+ * message of those may still be queued. */
+void durable_lift_barrier(struct sets *sets);
 
 /* Return true while no frame and no reply may leave. */
 static inline bool

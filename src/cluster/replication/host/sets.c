@@ -302,11 +302,25 @@ find_needed_disk(struct sets *sets)
     atomic_store_explicit(&sets->needed_disk, worst, memory_order_relaxed);
 }
 
+/* No checkpoint matters once the node has left all its sets. It must still
+ * deliver their provisional writes, and its disk may stay full for good. */
+static void
+end_needless_wait(struct sets *sets)
+{
+    if (!sets->is_mute || !durable_is_saving(sets) ||
+        sets->present.own_count > 0 || sets->before.own_count > 0)
+        return;
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        rset_table_link_reset(sets->table, sets->peers[i].node);
+    durable_lift_barrier(sets);
+}
+
 static void
 follow_log(struct sets *sets)
 {
     find_needed_disk(sets);
     if (durable_poll(sets)) guard_note_progress(sets);
+    end_needless_wait(sets);
     directory_set_mute(
         sets, durable_is_saving(sets) && sets->durable->barrier != 0 &&
                   sets->time.now_ms - sets->durable->barrier_ms > MUTE_MS);

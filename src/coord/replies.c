@@ -29,20 +29,23 @@ strict_log(const struct coord *coord)
 }
 
 static bool
-stops_on_error(const struct coord *coord)
+stops_on_error(const struct cmd_env *env)
 {
-    return settings_int(coord->env->shared->settings,
+    return settings_int(env->shared->settings,
                         SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
 }
 
-/* Replies made after a failed append acknowledge no write of this node. */
-static bool
-may_send(const struct coord *coord, const struct log *log, uint64_t position)
+/* Replies made after a failed append acknowledge no write of this node. A full
+ * log that has missed a frame syncs nothing until space is freed. A member need
+ * not wait for that: its replica sets count only the copies that are synced. */
+bool
+replies_may_send(const struct cmd_env *env, struct log *log, uint64_t position)
 {
     uint64_t synced = log_synced(log);
 
     return position <= synced ||
-           (log_failed_at(log) <= synced && stops_on_error(coord));
+           (log_failed_at(log) <= synced && stops_on_error(env)) ||
+           (!log_may_write(log) && env->router != NULL && log_has_missed(log));
 }
 
 void
@@ -51,7 +54,7 @@ replies_check_logged(const struct coord *coord, struct op *op)
     const struct log *log = strict_log(coord);
 
     if (LIKELY(log == NULL) || log_failed_at(log) == LOG_NO_FAILURE ||
-        !op->is_write || op->set.has_committed || !stops_on_error(coord))
+        !op->is_write || op->set.has_committed || !stops_on_error(coord->env))
         return;
     op->reply.used = 0;
     buf_must_printf(&op->reply,
@@ -88,7 +91,8 @@ park(struct coord *coord, struct link *link, uint64_t request_id,
     struct parked *parked;
 
     if (LIKELY(log == NULL)) return false;
-    if (coord->parked == NULL && may_send(coord, log, log_position(log)))
+    if (coord->parked == NULL &&
+        replies_may_send(coord->env, log, log_position(log)))
         return false;
     parked = mem_must_zero(sizeof(*parked));
     parked->link = link;
@@ -186,10 +190,11 @@ free_parked(struct parked *parked)
 void
 replies_turn(struct coord *coord)
 {
-    const struct log *log = strict_log(coord);
+    struct log *log = strict_log(coord);
     struct parked **at = &coord->parked, *last = NULL;
 
-    while (*at != NULL && (log == NULL || may_send(coord, log, (*at)->until))) {
+    while (*at != NULL &&
+           (log == NULL || replies_may_send(coord->env, log, (*at)->until))) {
         struct parked *parked = *at;
 
         if (parked->link != NULL && link_unsent(parked->link) > BACKLOG_BYTES) {

@@ -29,6 +29,10 @@ void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
 void replies_send_buf(struct coord *coord, struct link *link,
                       uint64_t request_id, enum reply_status status,
                       struct buf *text, uint32_t spent);
+/* Return true if a reply that was made at `position` of a log with appendfsync
+ * always may leave, to a peer or a client. */
+bool replies_may_send(const struct cmd_env *env, struct log *log,
+                      uint64_t position);
 /* If the log has failed, replace the reply of a write that has not committed.
  */
 void replies_check_logged(const struct coord *coord, struct op *op);

@@ -22,6 +22,7 @@
 #include "base/memory.h"
 #include "cluster/replication/host/storage.h"
 #include "coord/coord.h"
+#include "coord/replies.h"
 #include "node/evict.h"
 #include "node/inside.h"
 #include "node/services/colocation/placement_host.h"
@@ -144,24 +145,10 @@ hold(struct worker *worker, struct session *session, uint64_t position)
     if (worker->has_ended_turn) kick(worker, worker->strict_log);
 }
 
-/* Return true if replies made at `position` may be sent. After a failed append,
- * writes are answered with MISCONF, so replies wait only for what preceded the
- * failure. */
-static bool
-may_reply(const struct worker *worker, const struct log *log, uint64_t position)
-{
-    uint64_t synced = log_synced(log);
-
-    return position <= synced ||
-           (log_failed_at(log) <= synced &&
-            settings_int(worker->node->shared.settings,
-                         SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0);
-}
-
 bool
 hold_output(struct worker *worker, struct session *session)
 {
-    const struct log *log = worker->strict_log;
+    struct log *log = worker->strict_log;
     bool is_fresh = worker->current == session && worker->reply.out.used > 0;
     bool has_any = is_fresh || session->out.used > session->out_at;
     uint64_t position;
@@ -171,12 +158,13 @@ hold_output(struct worker *worker, struct session *session)
     session->is_unsynced = false;
     if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
     position = log_position(log);
-    if (may_reply(worker, log, position)) return session->hold == HOLD_WAITING;
+    if (replies_may_send(worker->env, log, position))
+        return session->hold == HOLD_WAITING;
     /* what came now may show more than what waits, or is just being sent */
     hold_forget(worker, session);
     hold(worker, session, position);
     /* the log's thread may have looked for who waits just before */
-    if (!may_reply(worker, log, position)) return true;
+    if (!replies_may_send(worker->env, log, position)) return true;
     hold_forget(worker, session);
     return false;
 }
@@ -208,10 +196,11 @@ hold_forget(struct worker *worker, struct session *session)
 void
 hold_release(struct worker *worker)
 {
-    const struct log *log = worker->strict_log;
+    struct log *log = worker->strict_log;
 
     while (worker->held != NULL &&
-           (log == NULL || may_reply(worker, log, worker->held->held_until))) {
+           (log == NULL ||
+            replies_may_send(worker->env, log, worker->held->held_until))) {
         struct session *session = worker->held;
 
         hold_forget(worker, session);

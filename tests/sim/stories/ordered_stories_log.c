@@ -4,6 +4,7 @@
 #include "cluster/replication/host/state.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "sim/availability.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
@@ -285,6 +286,56 @@ CASE(ordered_log, a_follower_with_a_full_disk_does_not_count_towards_w)
     REFUSES(sim, primary, "SET k v", "-NOQUORUM");
     SAYS(sim, primary, "EXISTS k", ":0\r\n");
     sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+/* Its log gets no segment, so it can save no checkpoint. */
+static void
+restart_on_full_disk(uint32_t node)
+{
+    sim_crash(world.sim, node, false);
+    sim_disk(world.sim, node)->room_bytes = DISK_NO_ROOM;
+    sim_start(world.sim, node);
+    (void)sim_run_for(world.sim, 8000);
+    cr_assert(sim_sets(world.sim, node)->is_mute);
+}
+
+CASE(ordered_log, with_always_a_member_that_starts_on_a_full_disk_replies)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), full = (primary + 1) % 3;
+    uint32_t other = (primary + 2) % 3;
+
+    restart_on_full_disk(full);
+    SAYS(sim, full, "PING", "+PONG\r\n");
+    SAYS(sim, full, "INCR n", ":1\r\n");
+    /* The full member relays what was under way on the lost links. */
+    for (uint32_t round = 0; round < 5; round++) {
+        int64_t sent_ms = sim_now_ms(sim);
+
+        sim_reset_between(sim, other, primary);
+        cr_assert(sim_call(sim, other, "INCR n")[0] == ':');
+        cr_assert(lt(i64, sim_now_ms(sim) - sent_ms, 1000));
+        (void)sim_run_for(sim, 2000);
+    }
+    SAYS(sim, full, "GET n", "$1\r\n6\r\n");
+    sim_disk(sim, full)->room_bytes = 0;
+    end();
+}
+
+CASE(ordered_log, a_member_that_starts_on_a_full_disk_can_leave)
+{
+    struct sim *sim = start_of(4, 4, LOG_SYNC_EVERYSEC);
+    uint32_t number = ordered_number(&world, 3);
+    char line[64];
+
+    set_keys(sim, 0, 100, "v");
+    restart_on_full_disk(3);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u", number);
+    cr_assert(strstr(sim_call(sim, 0, line), "description") != NULL);
+    (void)sim_run_for(sim, 15000);
+    cr_assert(!sim_is_up(sim, 3)); /* it exits once it is removed */
+    has_keys(sim, 0, 100, "v");
     end();
 }
 

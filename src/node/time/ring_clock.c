@@ -187,15 +187,28 @@ follow_majority(struct ring_clock *clock, const struct clock_poll *poll,
 
 /* ---- Without one ---- */
 
-/* Among the nodes with at least this source, return the earliest time that is
- * not before anybody's last run, or else the latest. Too early a time deletes
- * no key. */
+/* Count the hosts that agree with a node's time. */
+static uint32_t
+count_support(const struct ring_clock *clock, const struct clock_poll *poll,
+              const struct clock_sample *sample)
+{
+    struct range range = ring_range(sample);
+
+    return count_in(poll, (struct range){range.low_ms - clock->skew_ms,
+                                         range.high_ms + clock->skew_ms});
+}
+
+/* Among the nodes with at least this source, consider the times that are not
+ * before anybody's last run, or else take the latest. Prefer the one that most
+ * hosts agree with, unless the times are agreed ones. Then prefer the earliest,
+ * because too early a time deletes no key. */
 static struct range
-find_earliest(const struct clock_poll *poll, enum time_source source,
-              int64_t now_ms)
+find_likeliest(const struct ring_clock *clock, const struct clock_poll *poll,
+               enum time_source source, int64_t now_ms)
 {
     struct range best = {INT64_MIN, INT64_MIN};
     int64_t least_ms = INT64_MIN;
+    uint32_t most = 0;
 
     for (uint32_t i = 0; i < poll->count; i++) {
         if (poll->samples[i].report.last_run_ms - now_ms > least_ms)
@@ -204,12 +217,17 @@ find_earliest(const struct clock_poll *poll, enum time_source source,
     for (uint32_t i = 0; i < poll->count; i++) {
         const struct clock_sample *sample = &poll->samples[i];
         struct range range = ring_range(sample);
+        uint32_t support =
+            source == TIME_AGREED ? 0 : count_support(clock, poll, sample);
+        bool is_better =
+            support != most ? support > most : range.high_ms < best.high_ms;
 
         if (sample->report.source < source) continue;
-        if (best.high_ms < least_ms
-                ? range.high_ms > best.high_ms
-                : range.high_ms >= least_ms && range.high_ms < best.high_ms)
+        if (best.high_ms < least_ms ? range.high_ms > best.high_ms
+                                    : range.high_ms >= least_ms && is_better) {
             best = range;
+            most = support;
+        }
     }
     ASSERT(best.high_ms != INT64_MIN);
     return best;
@@ -247,7 +265,7 @@ follow_peers(struct ring_clock *clock, const struct clock_poll *poll,
     if (best == TIME_GUESSED && guesses == 1 && clock->source == TIME_UNSET)
         best = TIME_UNSET;
     if (best == TIME_UNSET && !may_guess(clock, poll, now_ms)) return;
-    range = find_earliest(poll, best, now_ms);
+    range = find_likeliest(clock, poll, best, now_ms);
     if (!ring_clock_is_near(nearest_in(range, offset_ms), offset_ms,
                             clock->skew_ms))
         offset_ms = middle(range);

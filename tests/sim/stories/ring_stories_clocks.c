@@ -127,6 +127,28 @@ CASE(ring_clocks,
     sim_free(sim);
 }
 
+/* Two of four are no majority. The slow clock is still after the last run. */
+CASE(ring_clocks, two_that_agree_outweigh_an_earlier_guess)
+{
+    for (uint32_t is_cut = 0; is_cut < 2; is_cut++) {
+        struct sim *sim = ring_with_logs(&SLOPPY, 4, 22, &QUICK);
+
+        SAYS(sim, 0, "SET brief v EX 50", OK);
+        stop_all(sim);
+        (void)sim_run_for(sim, 60000);
+        sim_clock_jump(sim, 0, -40000);
+        if (is_cut) sim_partition(sim, 1, 6);
+        for (uint32_t node = 0; node < 3; node++)
+            sim_start(sim, node);
+        (void)sim_run_for(sim, 5000);
+        sim_heal(sim);
+        (void)sim_run_for(sim, 5000);
+        all_are_off_by(sim, 0);
+        SAYS_SOON(sim, 0, "GET brief", NIL);
+        sim_free(sim);
+    }
+}
+
 CASE(ring_clocks, a_member_that_starts_alone_says_noquorum_and_expires_nothing)
 {
     struct sim *sim = ring_with_session(5);

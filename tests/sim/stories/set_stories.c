@@ -214,6 +214,26 @@ a_commit_waits_briefly_for_a_new_repair(struct world *world)
     EXPECT(world, rset_info(c->set).is_repairing && !client_is_waiting(b));
 }
 
+/* A has an entry that lost the election. C needs no repair, but its full disk
+ * stores nothing of the new tenure. */
+static void
+no_repair_waits_for_a_full_follower(struct world *world)
+{
+    world_isolate(world, a->id, true);
+    (void)append_at(a);
+    rset_note_disk(c->set, RSET_DISK_FULL);
+    rset_prefer(b->set, RSET_FIRST_CHOICE);
+    for (int i = 0; i < STEPS_MAX && !is_primary(b); i++)
+        world_step(world);
+    b->is_detector_slow = c->is_detector_slow = true;
+    world->links[c->id][b->id].is_held = true;
+    lose_messages(a, b);
+    world_hold(world, a->id, b->id, false);
+    write_at(b);
+    EXPECT(world, is_primary(b) && rset_needed_disk(b->set) == RSET_DISK_FREE);
+    rset_note_disk(c->set, RSET_DISK_FREE);
+}
+
 /* If A failed now, the whole follower would go on without any of the write. */
 static void
 an_oversized_write_overwrites_one_follower_at_a_time(struct world *world)
@@ -707,6 +727,7 @@ static const struct story stories[] = {
     STORY(no_commit_waits_for_a_refill, 3, 2),
     STORY(no_commit_waits_for_an_old_repair, 3, 2),
     STORY(a_commit_waits_briefly_for_a_new_repair, 3, 2),
+    STORY(no_repair_waits_for_a_full_follower, 3, 2),
     STORY(an_oversized_write_overwrites_one_follower_at_a_time, 3, 2),
     STORY(writes_survive_in_a_copy_under_repair, 3, 2),
     STORY(a_larger_write_quorum_waits, 3, 2),

@@ -88,6 +88,14 @@ txn_check_outcome(struct bytes reply, bool commits)
     ASSERT_RULE(6, !reply_is_error_of(reply, "UNCERTAIN "));
 }
 
+/* An error says only that ASK has not run. DECIDE may have. */
+void
+txn_check_recovered(struct bytes reply, bool commits)
+{
+    ASSERT_RULE(6,
+                branch_result_is(reply, commits ? BRANCH_OK : BRANCH_UNKNOWN));
+}
+
 void
 txn_check_settled(const struct parts *round, enum branch_phase phase)
 {

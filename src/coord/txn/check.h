@@ -25,8 +25,10 @@ void txn_check_entry(const struct local_set *local, struct bytes changes,
 
 /* ---- At whoever ends the transaction ---- */
 
-/* DECIDE or ASK had this reply, and the prepares will be finished. */
+/* DECIDE had this reply, and the prepares will be finished. */
 void txn_check_outcome(struct bytes reply, bool commits);
+/* The same for ASK. */
+void txn_check_recovered(struct bytes reply, bool commits);
 /* FINISH or POLL had these replies, and the outcome will be forgotten. */
 void txn_check_settled(const struct parts *round, enum branch_phase phase);
 

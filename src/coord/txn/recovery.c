@@ -163,7 +163,7 @@ conclude(struct coord *coord, const struct parts *answers,
         return NULL;
     }
     CHECK_RULES(
-        txn_check_outcome(buf_bytes(&answers->part[0].reply), is_known));
+        txn_check_recovered(buf_bytes(&answers->part[0].reply), is_known));
     stat_add(&coord->stats.transactions_recovered);
     parts = parts_new(JOIN_TRANSACTION, 2);
     branch_write_in_phase(&out, record->note.head, PHASE_FINISH);

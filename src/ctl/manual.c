@@ -131,7 +131,7 @@ put_form(place entry, struct buf *out)
                     out);
     buf_must_add(out, "\n\n", 2);
     put_paragraphs(entry + 2, STEP, out);
-    if (strstr(head, "NODE") != NULL || strstr(head, "OLD") != NULL)
+    if (strstr(head, "NODE") != NULL || strstr(head, " OLD") != NULL)
         buf_must_printf(out,
                         "    Name a node by its number in 'kula-ctl status', "
                         "node-name, id or HOST:PORT.\n");

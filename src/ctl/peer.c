@@ -325,11 +325,14 @@ bool
 peer_open_first(struct peer *peer, const struct ctl *ctl)
 {
     struct timeval timeout = interval(ctl->timeout_ms);
-    const char *advice = ctl->is_source
-                             ? " (check the host and port in the URL)"
-                             : " (use -h and -p to choose another node)";
+    const char *advice = " (use -h and -p to choose another node)";
     redisContext *context;
 
+    if (ctl->is_source)
+        advice = " (check the host and port in the URL)";
+    else if (ctl->ring_authority == NULL && !ctl->has_host && !ctl->has_port)
+        advice = " (use -h and -p to choose another node, or give a ring file "
+                 "with --ring or KULA_RING)";
     if (ctl->socket_path == NULL) {
         return open_tcp(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms,
                         advice);

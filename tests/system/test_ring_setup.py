@@ -237,7 +237,10 @@ def test_ring_option_finds_a_seed_and_yields_to_other_options(ring, tmp_path):
         # The node has only the previous CA, as a thief would.
         ctl("rekey shop --finish")
         ctl("rekey shop")
-        assert "TLS failed" in ctl("status", 3, env=env)
+        said = ctl("status", 3, env=env)
+        assert "TLS failed" in said and "use ring.old until" in said
+        assert "is a folder" in ctl("status --ring shop", 6)
+        assert "Name a node" not in ctl("help rekey")
         ctl("status --ring absent", 6)
         ctl("help --ring absent")
     finally:

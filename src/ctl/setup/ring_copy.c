@@ -58,6 +58,9 @@ ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
 
     if (!read_text(path, &ring->text)) {
         if (ctl == NULL) return CTL_NO_FILE;
+        if (errno == EISDIR)
+            return ctl_fail(ctl, CTL_NO_FILE,
+                            "%s is a folder; give the file 'ring' in it", name);
         return ctl_fail(ctl, CTL_NO_FILE, "cannot read the ring file %s: %s",
                         name, strerror(errno));
     }

@@ -148,6 +148,13 @@ choose_seed(struct ctl *ctl, const struct ring_copy *ring)
     if (best == ANSWER_NONE && ring->seed_count > 1)
         fprintf(stderr, "kula-ctl: none of the %u seeds of ring %s answers\n",
                 ring->seed_count, ring->name);
+    if (best == ANSWER_BAD_TLS && ctl->tls.ca_file == NULL &&
+        ctl->tls.ca_directory == NULL)
+        fprintf(stderr,
+                "kula-ctl: no seed has a valid certificate from the CA in %s. "
+                "Check that it is this ring's current file. After a rekey, use "
+                "ring.old until the nodes have the new one\n",
+                ctl->ring);
     set_host(ctl, bytes_str(ring->seeds[chosen]));
 }
 

@@ -155,6 +155,54 @@ is_awaited(const struct worker *worker, const struct query *query,
             PEER_REACHABLE);
 }
 
+static bool
+is_remote(const struct ring_view *view, uint32_t node)
+{
+    return ring_view_dc(view, node) != ring_view_dc(view, view->self);
+}
+
+/* Return true if this data centre has a reachable copy of every slot, and none
+ * that is still being filled. */
+static bool
+has_all_slots_nearby(const struct ring_view *view)
+{
+    const struct ring_map *map = ring_view_map(view);
+    const struct ring_list *checked = NULL;
+
+    for (uint32_t slot = 0; map != NULL && slot < view->slot_count; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+        bool has_copy = false;
+
+        if (list == checked) continue;
+        for (uint32_t i = 0; i < list->count; i++) {
+            uint32_t health = ring_view_health(view, list->owners[i]);
+
+            if (is_remote(view, list->owners[i]) || !(health & PEER_REACHABLE))
+                continue;
+            if (health & PEER_RETURNING) return false;
+            has_copy = true;
+        }
+        if (!has_copy) return false;
+        checked = list;
+    }
+    return map != NULL;
+}
+
+static void
+drop_remote_peers(const struct ring_view *view, struct query *query)
+{
+    uint32_t remote = 0, kept = 0;
+
+    for (uint32_t i = 0; i < query->peer_count; i++)
+        remote += is_remote(view, query->peers[i].node);
+    if (remote == 0 || !has_all_slots_nearby(view)) return;
+    for (uint32_t i = 0; i < query->peer_count; i++) {
+        if (!is_remote(view, query->peers[i].node))
+            query->peers[kept++] = query->peers[i];
+    }
+    query->peer_count = kept;
+}
+
 static void
 list_peers(const struct worker *worker, struct query *query)
 {
@@ -175,6 +223,8 @@ list_peers(const struct worker *worker, struct query *query)
             query->peers[query->peer_count++] =
                 (struct peer){(uint16_t)peer->number, false};
     }
+    if (query->request.stays_local)
+        drop_remote_peers(ring_view(worker_ring(worker)), query);
 }
 
 /* This node is one, and so are those that it cannot reach. */

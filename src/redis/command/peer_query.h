@@ -37,6 +37,7 @@ struct peer_query {
     bool includes_self;  /* this node answers too, at once */
     bool ends_at_first;  /* end as soon as the sum is not 0 */
     bool needs_all;      /* the sum is 0 unless every member adds 1 to it */
+    bool stays_local;    /* in this data centre, if that has all slots */
     uint32_t timeout_ms; /* 0: quorum-timeout-ms */
     /* Merge another node's answer into the context. May be NULL. */
     void (*merge)(struct buf *context, struct bytes answer);

@@ -156,6 +156,7 @@ reply_ring(struct cmd_call *call, struct bytes text, size_t at)
     } else {
         call->env->shared->host->ask_peers(
             call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
+                                       .stays_local = true,
                                        .timeout_ms = TIMEOUT_MS,
                                        .merge = wire_put_bytes,
                                        .finish = finish_ring,
@@ -194,6 +195,7 @@ info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
     } else {
         env->shared->host->ask_peers(
             call, &(struct peer_query){.topic = TOPIC_DATABASES,
+                                       .stays_local = true,
                                        .timeout_ms = TIMEOUT_MS,
                                        .merge = merge,
                                        .finish = finish,

@@ -57,7 +57,9 @@ enum frame_type {
     FRAME_REPLY = 17,      /* what it replied */
     FRAME_ASK_TENURE = 18, /* coord/one_set/direct_read.h */
     FRAME_TENURE = 19,
-    FRAME_READS = 20,       /* coord/reads/format.h */
+    FRAME_READS = 20,    /* coord/reads/format.h */
+    FRAME_ASK_COPY = 21, /* coord/one_set/held_write.h */
+    FRAME_COPY_READY = 22,
     FRAME_RELEASE = 26,     /* coord/one_set/release.h */
     FRAME_LEASE = 27,       /* renews or ends a transaction's leases */
     FRAME_MONITOR = 31,     /* coord/script_monitor.h */

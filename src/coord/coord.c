@@ -10,6 +10,7 @@
 #include "coord/dispatch.h"
 #include "coord/forward.h"
 #include "coord/one_set/direct_read.h"
+#include "coord/one_set/held_write.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/one_set/release.h"
 #include "coord/one_set/turn.h"
@@ -365,6 +366,7 @@ coord_link_lost(struct coord *coord, struct link *link)
     participant_link_lost(coord, link);
     op_outbox_link_lost(coord, coord_link_of(link)->number);
     replies_link_lost(coord, link);
+    held_write_link_lost(coord, link);
     read_answers_link_lost(coord, link);
     coord_link_detach(coord, link);
     coord_changed(coord);
@@ -383,6 +385,8 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
         break;
     case FRAME_TENURE: return direct_read_take_tenure(coord, link, frame);
     case FRAME_ASK_TENURE: direct_read_answer(coord, link, frame); break;
+    case FRAME_ASK_COPY: held_write_take_question(coord, link, frame); break;
+    case FRAME_COPY_READY: return held_write_take_answer(coord, frame);
     case FRAME_RELEASE: release_frame(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
     case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;

@@ -8,6 +8,7 @@
 #include "bus/wire.h"
 #include "coord/batch_op.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/held_write.h"
 #include "coord/one_set/own_reads.h"
 #include "coord/one_set/verdict.h"
 #include "coord/op.h"
@@ -22,7 +23,8 @@
 #include "coord/state.h"
 #include "coord/txn/parking.h"
 
-/* Tell a peer what a read has seen, and return the status that says so. */
+/* Tell a peer what a read has seen or where a write is, and return the status
+ * that says so. */
 static enum reply_status
 add_shown(const struct coord *coord, struct op *op)
 {
@@ -34,6 +36,9 @@ add_shown(const struct coord *coord, struct op *op)
                              (struct position){.index = op->set.holder});
         return (enum reply_status)SET_PROVISIONAL;
     }
+    if (UNLIKELY(held_write_may_apply(coord, op)) &&
+        held_write_add_position(coord, op))
+        return (enum reply_status)SET_WRITTEN;
     if (tenure == 0 && op->order.shown.index == 0) return REPLY_DONE;
     if (tenure != 0) wire_put_u64(&op->reply, tenure);
     replies_add_position(&op->reply, op->order.shown);

@@ -8,6 +8,7 @@
 #include "coord/one_set/check.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/early_reply.h"
+#include "coord/one_set/held_write.h"
 #include "coord/one_set/own_reads.h"
 #include "coord/one_set/request.h"
 #include "coord/one_set/verdict.h"
@@ -198,6 +199,7 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
     if (status == SET_ONCE_COMMITTED)
         return early_reply_take(coord, op, position);
+    if (status == SET_WRITTEN) return held_write_take(coord, op, position);
     if (status == SET_AGAIN && is_refused_too_long(coord, op))
         return outcome_of(op, OUTCOME_FAILED);
     if (status == REPLY_LATE) allow_for_transit(coord, op);
@@ -217,7 +219,7 @@ forward_answer(struct coord *coord, struct link *link,
     struct bytes text = wire_rest(&reader);
     struct position position = {0};
 
-    if (reader.is_bad || status > SET_PROVISIONAL ||
+    if (reader.is_bad || status > SET_WRITTEN ||
         (status >= SET_ONCE_COMMITTED &&
          !replies_take_position(&text, &position)) ||
         (status == SET_READ_DIRECT && text.size < sizeof(uint64_t)) ||
@@ -234,10 +236,13 @@ forward_answer(struct coord *coord, struct link *link,
     op->asked = NULL;
     op->set.holder =
         status == SET_PROVISIONAL ? (uint16_t)position.index : RING_NOBODY;
-    own_reads_note_answer(coord, op, coord_link_of(link)->number,
-                          (status == REPLY_DONE || status == SET_READ) &&
-                              !reply_is_quorum_error(text));
-    if (status == SET_PROVISIONAL) status = REPLY_DONE;
+    own_reads_note_answer(
+        coord, op, coord_link_of(link)->number,
+        (status == REPLY_DONE || status == SET_READ || status == SET_WRITTEN) &&
+            !reply_is_quorum_error(text));
+    if (status == SET_PROVISIONAL ||
+        (status == SET_WRITTEN && op->set.request.sequence == 0))
+        status = REPLY_DONE;
     if (UNLIKELY(own_reads_refuse_reply(coord, op, text)))
         return outcome_wait(op, WAIT_STANDIN);
     if (status == SET_READ_DIRECT) {

@@ -62,6 +62,10 @@ op_check_verdict(const struct coord *coord, const struct op *op,
 {
     const struct op_set *set = &op->set;
 
+    if (set->stage == STAGE_HELD) {
+        ASSERT_RULE(10, verdict == SET_DONE);
+        return;
+    }
     if (verdict == SET_IN_DOUBT) return;
     if (op->step == STEP_FORWARDED) {
         /* Only a direct read has its verdict before the attempt is closed. */
@@ -74,6 +78,21 @@ op_check_verdict(const struct coord *coord, const struct op *op,
     } else if (verdict == SET_DONE) {
         ASSERT_RULE(5, set->stage == STAGE_NONE);
     }
+}
+
+void
+op_check_finish(const struct op *op)
+{
+    ASSERT_RULE(10, op->set.stage != STAGE_HELD);
+}
+
+void
+op_check_hold_ends(const struct local_set *local, uint64_t index)
+{
+    struct rset_info info = rset_info(local->log);
+
+    ASSERT_RULE(9, (info.is_whole && info.position.index >= index) ||
+                       local->shown_index >= index);
 }
 
 /* ---- Writes ---- */
@@ -156,6 +175,14 @@ op_check_look_up(const struct execution *exec, bool is_local)
     struct rset_info info = rset_info(exec->local->log);
 
     ASSERT_RULE(5, info.is_whole && info.seal.index == 0);
+    if (is_local && has_one_worker(exec->sets) &&
+        !plan_of(exec, exec->local).is_local) {
+        const struct ring_view *view = exec->coord->view;
+
+        ASSERT_RULE(11, exec->quorum.scope == SCOPE_LOCAL &&
+                            exec->quorum.mode != MODE_STRICT);
+        ASSERT_RULE(11, ring_view_health(view, view->self) & PEER_AWAY);
+    }
     if (is_local || info.is_established) return;
     ASSERT_RULE(5, read->is_confirmed &&
                        !position_less(info.position, read->needs));

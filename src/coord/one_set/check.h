@@ -10,6 +10,8 @@
 
 void op_check_verdict(const struct coord *coord, const struct op *op,
                       enum verdict_of_set verdict);
+/* The op is about to answer. */
+void op_check_finish(const struct op *op);
 /* The op waits to be routed again. */
 void op_check_retry(const struct op *op);
 /* The op is sent, or its write runs here. */
@@ -18,6 +20,8 @@ void op_check_attempt(const struct op *op);
 /* ---- With the sets' lock ---- */
 
 void op_check_write(const struct execution *exec);
+/* A reply stops waiting for this copy, which is not late. */
+void op_check_hold_ends(const struct local_set *local, uint64_t index);
 void op_check_round(const struct execution *exec,
                     const struct local_set *local);
 void op_check_look_up(const struct execution *exec, bool is_local);

@@ -309,6 +309,11 @@ run_locked(struct execution *exec, struct cmd_call *call,
     }
     info = rset_info(local->log);
     plan = plan_read(exec, local, info.holds_tenure);
+    if (UNLIKELY(info.primary == RSET_NO_OWNER) && plan.may_be_stale &&
+        set_scope_reads_alone(exec, call, local)) {
+        plan.is_local = true;
+        plan.copies = 1;
+    }
     if (!can_serve(exec->coord, exec->op, call, local, &info, plan)) {
         op_mark(exec->op, OP_LEFT_COPY);
         exec->op->order.floor = local->shown_index;

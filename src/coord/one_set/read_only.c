@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/sets.h"
+#include "coord/one_set/scope.h"
 #include "coord/state.h"
 #include "redis/command/scripting.h"
 #include "redis/command/txn/packed.h"
@@ -37,6 +38,17 @@ name_as_read(const struct cmd_call *call)
     return scripting_is_eval(spec) ? "eval_ro" : "evalsha_ro";
 }
 
+/* Between data centres, scope local lets a read be stale to spare it the WAN.
+ * That includes a MULTI of reads, which some clients make of any pipeline. */
+static bool
+may_stay_local(const struct coord *coord, const struct queue_item *item)
+{
+    return item->kind.quorum.scope == SCOPE_LOCAL &&
+           item->kind.quorum.mode != MODE_STRICT &&
+           item->spec->run == packed_run &&
+           set_scope_spans_wan(coord, item->keys->slot);
+}
+
 /* A read must see all that a write would, and need no more owners. */
 static bool
 has_equal_quorum(const struct coord *coord, const struct queue_item *item)
@@ -60,7 +72,7 @@ read_only_convert(const struct coord *coord, struct queue_item *item,
     struct buf renamed = {0};
 
     if (name == NULL || !cmd_has_level(call->env->shared, FEATURE_LEVEL_6) ||
-        !has_equal_quorum(coord, item) ||
+        !(has_equal_quorum(coord, item) || may_stay_local(coord, item)) ||
         buf_reserve(&renamed, item->data.used + strlen(name)) != ERR_OK)
         return false;
     (void)wire_bytes(&args);

@@ -50,6 +50,18 @@ is_guest(const struct op *op)
     return op->is_write ? op->set.is_foreign : op->asker.hops > 0;
 }
 
+/* Return true if no primary can be hidden behind a broken link. */
+static bool
+reaches_all_survivors(const struct coord *coord, const struct ring_set *set)
+{
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        if (quorum_is_survivor(coord, set->members[i]) &&
+            !coord_link_is_usable(coord, set->members[i]))
+            return false;
+    }
+    return true;
+}
+
 /* Return true if too few members survive for waiting to make sense. */
 static bool
 is_hopeless(const struct coord *coord, const struct op *op,
@@ -60,6 +72,10 @@ is_hopeless(const struct coord *coord, const struct op *op,
 
     if (!op->is_write)
         needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
+    /* The survivors have no primary, so they must be enough to elect one. */
+    if (route->primary == RING_NOBODY && route->acting != RING_NOBODY &&
+        reaches_all_survivors(coord, set))
+        needed = (uint32_t)max_u64(needed, ring_set_overlap(set));
     return !route->is_waiting && verdict_lacks_members(coord, route, needed) &&
            ((op->is_write && op_has(op, OP_HAS_RUN)) ||
             !sloppy_has_hope(coord, op, call, set));
@@ -73,8 +89,7 @@ pass_on(struct coord *coord, struct op *op, struct cmd_call *call,
     int64_t until_ms;
 
     if (!is_other_and_usable(coord, target))
-        target = is_guest(op) ? RING_NOBODY
-                              : coord_link_relay(coord, route, op->set.tries++);
+        target = is_guest(op) ? RING_NOBODY : set_scope_relay(coord, op, route);
     /* Nodes that disagree on the primary must not pass it in a circle. */
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);

@@ -168,18 +168,130 @@ set_scope_nearest(const struct coord *coord, const struct set_route *route,
     return count;
 }
 
+static bool
+is_remote(const struct ring_view *view, uint32_t number)
+{
+    return ring_view_dc(view, number) != ring_view_dc(view, view->self);
+}
+
+static bool
+is_away(const struct ring_view *view, uint32_t number)
+{
+    return (ring_view_health(view, number) & PEER_AWAY) != 0;
+}
+
+bool
+set_scope_spans_wan(const struct coord *coord, uint32_t slot)
+{
+    const struct ring_list *list = owners_of(coord, slot);
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (is_remote(coord->view, list->owners[i])) return true;
+    }
+    return false;
+}
+
+/* The set's members have one order, unlike the owners of its slots. Nothing
+ * here depends on a worker's own experience, so all workers agree. */
+uint32_t
+set_scope_local_owner(const struct coord *coord, const struct set_route *route)
+{
+    const struct ring_view *view = coord->view;
+    const struct ring_set *set = &route->set;
+    uint32_t best = RING_NOBODY, best_rank = 0;
+
+    if (route->primary != RING_NOBODY
+            ? !is_remote(view, route->primary)
+            : !route->is_waiting || !is_away(view, view->self))
+        return RING_NOBODY;
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t at = (view->self + i) % set->member_count;
+        uint32_t number = set->members[at], rank = 1;
+
+        if (number == view->self || is_remote(view, number) ||
+            !coord_link_is_usable(coord, number))
+            continue;
+        if (ring_set_is_voter(set, at) &&
+            !(ring_view_health(view, number) & (PEER_PASSIVE | PEER_JOINING)))
+            rank = ring_map_share_rack(ring_view_map(view), view->self, number)
+                       ? 3
+                       : 2;
+        if (rank <= best_rank) continue;
+        best = number;
+        best_rank = rank;
+    }
+    return best;
+}
+
+/* A neighbour would answer a read from its own copy, which may lack what this
+ * node has written. */
+uint32_t
+set_scope_relay(const struct coord *coord, struct op *op,
+                const struct set_route *route)
+{
+    uint32_t turn = op->set.tries++;
+    uint32_t first = coord_link_relay(coord, route, turn);
+
+    if (op->is_write || first == RING_NOBODY ||
+        !is_away(coord->view, coord_self(coord)))
+        return first;
+    for (uint32_t i = 0; i < route->set.member_count; i++) {
+        uint32_t relay = coord_link_relay(coord, route, turn + i);
+
+        if (relay != RING_NOBODY && !is_away(coord->view, relay)) return relay;
+    }
+    return first;
+}
+
+/* A transaction or a tracking client must not get an older value than the one
+ * that the primary knows it to have. */
+static bool
+accepts_stale(const struct op *op, const struct cmd_call *call,
+              struct quorum quorum)
+{
+    return quorum.scope == SCOPE_LOCAL && quorum.mode != MODE_STRICT &&
+           !op_is_watching(call) && !op_is_branch(op) &&
+           op->spec->route != CMD_ROUTE_WATCH;
+}
+
+/* While some of the home is in reach, an election or a relay is expected. */
+bool
+set_scope_reads_alone(const struct execution *exec, const struct cmd_call *call,
+                      const struct local_set *local)
+{
+    const struct coord *coord = exec->coord;
+    const struct ring_set *set = local->set;
+    bool has_home = false;
+
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        if (is_away(coord->view, set->members[i])) continue;
+        if (coord_link_is_usable(coord, set->members[i])) return false;
+        has_home = true;
+    }
+    return has_home && ring_set_is_voter(set, local->self) &&
+           accepts_stale(exec->op, call, exec->quorum);
+}
+
 uint32_t
 set_scope_reader(struct coord *coord, struct op *op,
                  const struct cmd_call *call, const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
     uint32_t self = coord_self(coord);
-    uint64_t dc = ring_view_dc(coord->view, self);
     const struct ring_map *map = ring_view_map(coord->view);
     struct coord_link *nearest[RING_OWNERS_MAX];
+    uint32_t owner;
 
-    if (route->primary == RING_NOBODY || ring_set_member_index(set, self) >= 0)
-        return route->primary;
+    if (ring_set_member_index(set, self) >= 0) return route->primary;
+    owner = set_scope_local_owner(coord, route);
+    if (UNLIKELY(owner != RING_NOBODY)) {
+        struct quorum quorum = quorum_of_call(coord, call);
+
+        if (route->primary != RING_NOBODY ? quorum.scope == SCOPE_LOCAL
+                                          : accepts_stale(op, call, quorum))
+            return owner;
+    }
+    if (route->primary == RING_NOBODY) return RING_NOBODY;
     if (!op_has(op, OP_WAS_NEARBY) && op->touched_count > 0 &&
         suits_follower(coord, op, call, route) &&
         !ring_map_share_rack(map, self, route->primary) &&
@@ -188,16 +300,6 @@ set_scope_reader(struct coord *coord, struct op *op,
         op_mark(op, OP_WAS_NEARBY);
         op->set.direct.is_nearby = true;
         return nearest[0]->number;
-    }
-    if (ring_view_dc(coord->view, route->primary) == dc ||
-        quorum_of_call(coord, call).scope != SCOPE_LOCAL)
-        return route->primary;
-    for (uint32_t i = 0; i < set->member_count; i++) {
-        uint32_t number = set->members[(self + i) % set->member_count];
-
-        if (ring_view_dc(coord->view, number) == dc &&
-            coord_link_is_usable(coord, number))
-            return number;
     }
     return route->primary;
 }

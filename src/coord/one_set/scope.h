@@ -23,9 +23,18 @@ struct set_route;
  * the op needs. Its slots must have been noted. */
 bool set_scope_is_lost(const struct coord *coord, const struct op *op,
                        struct quorum quorum);
-/* Return where a read goes that cannot run here: an owner in this rack if that
- * can answer alone, or else the primary, or under scope local a member in this
- * data centre.  */
+/* Return true if the slot has an owner in another data centre. */
+bool set_scope_spans_wan(const struct coord *coord, uint32_t slot);
+/* At a node outside the set: return the member of this data centre that serves
+ * its reads under scope local. Return RING_NOBODY if there is none, or if the
+ * primary is in this data centre. */
+uint32_t set_scope_local_owner(const struct coord *coord,
+                               const struct set_route *route);
+/* As coord_link_relay(), for the op's next try. A read prefers the home. */
+uint32_t set_scope_relay(const struct coord *coord, struct op *op,
+                         const struct set_route *route);
+/* Return where a read goes that cannot run here: to that member, or to an owner
+ * in this rack if that can answer alone, or else to the primary. */
 uint32_t set_scope_reader(struct coord *coord, struct op *op,
                           const struct cmd_call *call,
                           const struct set_route *route);
@@ -47,6 +56,11 @@ void set_scope_begin_read(struct execution *exec,
 bool set_scope_begin_write(struct execution *exec,
                            const struct local_set *local);
 
+/* Return true if the home is out of reach, and this copy may answer a read that
+ * could have been stale anyway. */
+bool set_scope_reads_alone(const struct execution *exec,
+                           const struct cmd_call *call,
+                           const struct local_set *local);
 /* Return true if a committed write has the copies that its scope asks for. */
 bool set_scope_has_copies(const struct coord *coord, struct op *op,
                           const struct local_set *local);

@@ -26,6 +26,7 @@ enum verdict_of_set {
     SET_READ_DIRECT = 13, /* the same after a u64 tenure; see direct_read.h */
     /* Done without a quorum; the index is op_set.holder. From level 7. */
     SET_PROVISIONAL = 14,
+    SET_WRITTEN = 15, /* done, and committed there; see held_write.h */
 };
 
 struct direct_read {
@@ -48,7 +49,7 @@ struct read_order {
 /* How far an attempt has come on this node's copy. Any stage can end in
  * STAGE_NONE.
  *
- *     a write                 NONE --> COMMITTING, or FOLLOWING
+ *     a write                 NONE --> COMMITTING, FOLLOWING or HELD
  *     a read at a primary     NONE --> LOOKED --> COMMITTING
  *     a read at a follower    NONE --> IN_ROUND <--> CONFIRMED --> COMMITTING
  */
@@ -59,6 +60,7 @@ enum set_stage {
     STAGE_CONFIRMED,  /* it has the positions, and may run */
     STAGE_COMMITTING, /* it has run, and waits for `ticket` */
     STAGE_FOLLOWING,  /* the primary of `tenure` has replied: early_reply.h */
+    STAGE_HELD,       /* its reply is final, and waits: held_write.h */
 };
 
 struct op_set {
@@ -84,14 +86,17 @@ struct op_set {
     bool awaits_value; /* of a stub; it runs again after any progress */
     uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
     uint8_t copies;    /* if the write needs more than the commit quorum */
-    uint64_t run;      /* of this node's copy */
-    uint64_t tenure;   /* that this node must keep; 0: none */
+    bool is_written;   /* a peer has named its entry: held_write.h */
+    uint16_t asked_owner; /* for whose copy its reply is held */
+    uint64_t run;         /* of this node's copy */
+    uint64_t tenure;      /* that this node must keep; 0: none */
     struct rset_ticket ticket;
     struct rset_read read;
     struct shipment *shipment; /* of a provisional write; see
                                   replication/host/forks/sloppy.h */
     struct rset_scope scope;   /* of a write */
     int64_t scope_late_ms;     /* when remote members may replace local ones */
+    int64_t held_until_ms;     /* in STAGE_HELD */
 };
 
 static inline void
@@ -111,12 +116,13 @@ op_set_advance(struct op_set *set, enum set_stage stage)
         [STAGE_COMMITTING] =
             1 << STAGE_NONE | 1 << STAGE_LOOKED | 1 << STAGE_CONFIRMED,
         [STAGE_FOLLOWING] = 1 << STAGE_NONE,
+        [STAGE_HELD] = 1 << STAGE_NONE,
     };
 
     ASSERT(sources[stage] >> set->stage & 1);
     /* Only writes have numbers, and only reads have rounds. */
     ASSERT(stage == STAGE_COMMITTING ||
-           (stage == STAGE_FOLLOWING) == (set->request.sequence != 0));
+           (stage >= STAGE_FOLLOWING) == (set->request.sequence != 0));
     set->stage = stage;
 }
 
@@ -149,6 +155,10 @@ struct ordered {
     struct buf waiting; /* uint64_t ids of the ops in STEP_IN_SET */
     uint64_t progress;  /* of the sets, when those were last polled */
     int64_t turn_ms, stalled_ms;
+
+    /* held_write.c */
+    struct buf copy_questions; /* of other nodes */
+    struct buf late_copies;
 
     /* Buffers that each write refills. They are here to keep their memory.
      */

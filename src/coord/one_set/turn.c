@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
+#include "coord/one_set/held_write.h"
 #include "coord/one_set/sequences.h"
 #include "coord/one_set/waiting.h"
 
@@ -105,7 +106,9 @@ poll_waiting(struct coord *coord)
         op = op_find(coord, *id);
         if (op == NULL || op->step != STEP_IN_SET) continue;
         if (!is_locked) waiting_lock(coord);
-        outcome = waiting_poll(coord, op);
+        outcome = UNLIKELY(op->set.stage == STAGE_HELD)
+                      ? held_write_poll(coord, op)
+                      : waiting_poll(coord, op);
         is_locked = outcome.kind == OUTCOME_NONE;
         if (is_locked) continue;
         sets_leave(coord->ordered.sets);
@@ -127,6 +130,12 @@ free_buffers(struct coord *coord)
         buf_deinit(&coord->ordered.changes);
 }
 
+static bool
+awaits_progress(const struct ordered *ordered)
+{
+    return (ordered->waiting.used | ordered->copy_questions.used) != 0;
+}
+
 void
 set_turn_run(struct coord *coord)
 {
@@ -139,9 +148,10 @@ set_turn_run(struct coord *coord)
     if (coord_now(coord) / 1000 != ordered->turn_ms / 1000) free_buffers(coord);
     ordered->turn_ms = coord_now(coord);
     if (coord->is_changed) leave_silent_peers(coord);
-    if (ordered->waiting.used > 0 && progress != ordered->progress) {
+    if (awaits_progress(ordered) && progress != ordered->progress) {
         ordered->progress = progress;
-        poll_waiting(coord);
+        if (ordered->waiting.used > 0) poll_waiting(coord);
+        if (UNLIKELY(ordered->copy_questions.used > 0)) held_write_turn(coord);
     }
     if (coord->stats.finished_epoch != epoch && sequences_retire(coord, epoch))
         coord->stats.finished_epoch = epoch;
@@ -154,7 +164,7 @@ set_turn_is_due(const struct coord *coord)
 {
     const struct ordered *ordered = &coord->ordered;
 
-    return ordered->waiting.used > 0 &&
+    return awaits_progress(ordered) &&
            sets_status(ordered->sets)->progress != ordered->progress;
 }
 
@@ -177,6 +187,11 @@ set_turn_extends(struct coord *coord, struct op *op)
     bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op) &&
                       !is_forgotten(coord, op);
 
+    /* A hold has its own limit, and its reply must not become an error. */
+    if (op->set.stage == STAGE_HELD) {
+        op_extend_now(coord, op, 0);
+        return true;
+    }
     if (!is_at_peer && !waiting_is_disturbed(coord, op)) return false;
     op_extend_now(coord, op, 0);
     if (!is_at_peer)
@@ -189,6 +204,8 @@ set_turn_deinit(struct coord *coord)
 {
     sequences_free(coord);
     buf_deinit(&coord->ordered.waiting);
+    buf_deinit(&coord->ordered.copy_questions);
+    buf_deinit(&coord->ordered.late_copies);
     buf_deinit(&coord->ordered.written);
     buf_deinit(&coord->ordered.written_index);
     buf_deinit(&coord->ordered.large_reads.replies);

@@ -62,6 +62,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_READ:
     case SET_READ_DIRECT:
     case SET_PROVISIONAL:
+    case SET_WRITTEN:
     case SET_DONE:
         /* A primary that has timed out may have logged only a cancellation.
          * The requests that follow this one would then never get their turn. */
@@ -116,6 +117,7 @@ verdict_finish(struct coord *coord, struct op *op)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED;
 
+    CHECK_RULES(op_check_finish(op));
     if (UNLIKELY(op_has(op, OP_LEFT_COPY))) note_shown(coord, op);
     if (UNLIKELY(op->set.shipment != NULL)) {
         waiting_lock(coord);

@@ -13,6 +13,23 @@ enum {
     IDLE_MS = 1000,
 };
 
+/* Holders far from the primary may lag, so reads must not alternate. Only the
+ * local owner is known to have this node's writes (one_set/held_write.h). */
+static void
+keep_one_holder(const struct coord *coord, struct read_choice *choice,
+                const struct set_route *route)
+{
+    uint32_t owner = set_scope_local_owner(coord, route);
+    uint32_t count = choice->holder_count;
+
+    choice->holder_count = owner == RING_NOBODY;
+    for (uint32_t i = 0; i < count; i++) {
+        if (choice->holders[i]->number != owner) continue;
+        choice->holders[0] = choice->holders[i];
+        choice->holder_count = 1;
+    }
+}
+
 /* A member never asks another this way. Its own copy would have to remember
  * what that one has shown (OP_LEFT_COPY). */
 static void
@@ -36,9 +53,8 @@ find_holders(struct coord *coord, struct read_choice *choice, uint32_t slot)
                                     coord->view->scope)
             ? (uint8_t)set_scope_nearest(coord, &route, slot, choice->holders)
             : 0;
-    /* Holders far from the primary may lag, so reads must not alternate. */
-    if (coord->view->scope == SCOPE_LOCAL && choice->holder_count > 1)
-        choice->holder_count = 1;
+    if (coord->view->scope == SCOPE_LOCAL && choice->holder_count > 0)
+        keep_one_holder(coord, choice, &route);
 }
 
 static struct coord_link *

@@ -1,0 +1,54 @@
+/*
+ * held_write.h - let reads through a node see the writes that it has
+ * acknowledged, although their primary is in another data centre.
+ *
+ * Under scope local, such reads use a copy that no write waits for, and a reply
+ * can overtake its entry. So from level 11, the reply names the entry:
+ *
+ *     REPLY payload: u8 SET_WRITTEN | reply | position (replies.h)
+ *
+ * The client's node holds it until the copy that serves its reads has committed
+ * that entry. A node outside the set asks that copy's owner:
+ *
+ *     ASK_COPY payload: varint set, tenure, index. COPY_READY has none.
+ *
+ * The write itself goes straight to the primary, so that owner's failure cannot
+ * put it in doubt. A copy that takes more than a second is late, and its worker
+ * holds no reply for it until it has caught up.
+ */
+#ifndef COORD_ONE_SET_HELD_WRITE_H
+#define COORD_ONE_SET_HELD_WRITE_H
+
+#include "coord/op.h"
+#include "coord/state.h"
+
+/* A quick test for an op that answers a peer: return true if it has a write
+ * that scope local may hide from later reads. */
+static inline bool
+held_write_may_apply(const struct coord *coord, const struct op *op)
+{
+    return op->set.has_committed &&
+           (op->set.is_written || op->set.scope.group_count != 0 ||
+            op->own.scope == SCOPE_LOCAL || coord->view->scope == SCOPE_LOCAL);
+}
+
+/* Append the position of such a write to its reply and return true, if its
+ * client's node may be in another data centre. */
+bool held_write_add_position(const struct coord *coord, struct op *op);
+
+/* For a numbered write in STEP_RETRY that has got SET_WRITTEN. */
+WARN_UNUSED struct outcome held_write_take(struct coord *coord, struct op *op,
+                                           struct position position);
+/* As waiting_poll(), for an op in STAGE_HELD. */
+WARN_UNUSED struct outcome held_write_poll(struct coord *coord, struct op *op);
+WARN_UNUSED struct outcome held_write_take_answer(struct coord *coord,
+                                                  const struct frame *frame);
+
+/* At the owner that is asked. Call the second after any progress of the sets.
+ */
+void held_write_take_question(struct coord *coord, struct link *link,
+                              const struct frame *frame);
+void held_write_turn(struct coord *coord);
+void held_write_link_lost(struct coord *coord, const struct link *link);
+
+#endif

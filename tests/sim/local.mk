@@ -226,6 +226,12 @@ tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/ordered_world.c
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/own_write_swarm
+unsanitized_programs += tests/sim/own_write_swarm
+tests_sim_own_write_swarm_SOURCES = tests/sim/swarms/own_write_swarm.c \
+	tests/sim/ordered_world.c
+tests_sim_own_write_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_own_write_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/chain_swarm
 unsanitized_programs += tests/sim/chain_swarm
 tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \
@@ -257,6 +263,7 @@ tests_sim_outage_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
 	tests/sim/stories/ordered_stories_datacenters.c \
+	tests/sim/stories/ordered_stories_wan.c \
 	tests/sim/stories/ordered_stories_threads.c tests/sim/stories/story.c \
 	tests/sim/stories/ordered_stories_forks.c tests/sim/stories/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 enum {
-    NODES_MAX = 5,
+    NODES_MAX = 6,
     THINK_MS = 100, /* at most, between two commands */
     START_MS = 1000,
     DRAIN_MS = 5000,
@@ -41,12 +41,18 @@ struct sweep_client {
 struct sweep_clients {
     struct sim *sim;
     uint32_t nodes, troubled, pages, errors;
-    bool is_stopping;
+    bool is_away, is_stopping;
     struct sweep_waits waits[SWEEP_KINDS];
     struct sweep_client clients[NODES_MAX][SWEEP_KINDS];
     /* By subscriber, sender, whether a script sent it, and number. */
     bool has_message[NODES_MAX][NODES_MAX][2][MESSAGES_MAX];
 };
+
+static bool
+is_troubled(const struct sweep_clients *all, uint32_t node)
+{
+    return all->troubled >> node & 1;
+}
 
 static void
 complain(const struct sweep_client *client, const char *what, struct bytes text)
@@ -63,7 +69,7 @@ note_wait(const struct sweep_client *client, int64_t since_ms)
     struct sweep_waits *waits = &client->all->waits[client->kind];
     int64_t ms = sim_now_ms(client->all->sim) - since_ms;
 
-    if (client->node == client->all->troubled) return;
+    if (is_troubled(client->all, client->node)) return;
     if (ms > waits->longest_ms) waits->longest_ms = ms;
     waits->count++;
     waits->slow += ms > SWEEP_PROMPT_MS;
@@ -194,7 +200,7 @@ take_message(struct sweep_client *client, struct bytes push)
     has = &all->has_message[client->node][fields[0]][fields[1]][fields[2]];
     if (*has) complain(client, "got a message twice", push);
     *has = true;
-    if (fields[0] != all->troubled) note_wait(client, fields[3]);
+    if (!is_troubled(all, (uint32_t)fields[0])) note_wait(client, fields[3]);
 }
 
 static void
@@ -308,7 +314,8 @@ start_client(struct sweep_clients *all, uint32_t node, enum sweep_kind kind)
     client->all = all;
     client->kind = kind;
     client->node = node;
-    if (next == all->troubled) next = (next + 1) % all->nodes;
+    while (is_troubled(all, next))
+        next = (next + 1) % all->nodes;
     open_line(client, &client->own, node);
     if (kind == SWEEP_POP || kind == SWEEP_TRACKING)
         open_line(client, &client->partner, next);
@@ -326,22 +333,36 @@ start_client(struct sweep_clients *all, uint32_t node, enum sweep_kind kind)
     sim_at(all->sim, sim_now_ms(all->sim) + START_MS, begin_round, client);
 }
 
-struct sweep_clients *
-sweep_clients_start(struct sim *sim, uint32_t nodes, uint32_t troubled,
-                    uint32_t pages)
+static bool
+is_for_messages(enum sweep_kind kind)
 {
+    return kind == SWEEP_SUBSCRIBER || kind == SWEEP_PUBLISH;
+}
+
+bool
+sweep_clients_have(const struct sweep_clients *clients, enum sweep_kind kind)
+{
+    return !clients->is_away || kind == SWEEP_GET || is_for_messages(kind);
+}
+
+struct sweep_clients *
+sweep_clients_start(struct sim *sim, struct sweep_config config)
+{
+    uint32_t nodes = config.nodes;
     struct sweep_clients *all = mem_must_zero(sizeof(*all));
 
-    ASSERT(nodes <= NODES_MAX && pages <= PAGES_MAX);
+    ASSERT(nodes <= NODES_MAX && config.pages <= PAGES_MAX);
     all->sim = sim;
     all->nodes = nodes;
-    all->troubled = troubled;
-    all->pages = pages;
-    (void)sim_call(sim, troubled, "SET {k}value v");
+    all->troubled = config.troubled;
+    all->pages = config.pages;
+    all->is_away = config.is_away;
+    (void)sim_call(sim, (uint32_t)__builtin_ctz(config.troubled),
+                   "SET {k}value v");
     for (uint32_t node = 0; node < nodes; node++) {
         for (enum sweep_kind kind = 0; kind < SWEEP_KINDS; kind++) {
-            if (node != troubled || kind == SWEEP_SUBSCRIBER ||
-                kind == SWEEP_PUBLISH)
+            if (is_troubled(all, node) ? is_for_messages(kind)
+                                       : sweep_clients_have(all, kind))
                 start_client(all, node, kind);
         }
     }
@@ -358,7 +379,9 @@ sweep_clients_stop(struct sweep_clients *clients)
         for (enum sweep_kind kind = 0; kind < SWEEP_KINDS; kind++) {
             const struct sweep_client *client = &clients->clients[node][kind];
 
-            if (node == clients->troubled || kind == SWEEP_SUBSCRIBER) continue;
+            if (is_troubled(clients, node) || kind == SWEEP_SUBSCRIBER ||
+                !sweep_clients_have(clients, kind))
+                continue;
             if (client->is_waiting || sim_is_closed(client->own.conn))
                 complain(client, "was closed, or still expects",
                          buf_bytes(&client->own.expected));

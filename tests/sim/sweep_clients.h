@@ -3,7 +3,7 @@
  * trouble_sweep.c. They know their replies, and time them.
  *
  * All keys have the hash tag {k}, so one node is the primary for all of them.
- * The troubled node has a subscriber and a publisher too. The oracles:
+ * A troubled node has a subscriber and a publisher too. The oracles:
  *
  * - Every reply is the expected one, so each write takes effect once.
  * - Each job is popped once, and in order.
@@ -44,9 +44,19 @@ enum { SWEEP_PROMPT_MS = 150 };
 
 struct sweep_clients;
 
-/* `pages` exist, from {k}page:0 on. Returns once all clients are ready. */
-struct sweep_clients *sweep_clients_start(struct sim *sim, uint32_t nodes,
-                                          uint32_t troubled, uint32_t pages);
+struct sweep_config {
+    uint32_t nodes;
+    uint32_t troubled; /* a bit for each node */
+    uint32_t pages;    /* that exist, from {k}page:0 on */
+    bool is_away;      /* from home: only GET and messages need no primary */
+};
+
+/* Returns once all clients are ready. */
+struct sweep_clients *sweep_clients_start(struct sim *sim,
+                                          struct sweep_config config);
+/* Return true if the healthy nodes have clients of this kind. */
+bool sweep_clients_have(const struct sweep_clients *clients,
+                        enum sweep_kind kind);
 /* Send no more, and wait for what is due. */
 void sweep_clients_stop(struct sweep_clients *clients);
 void sweep_clients_free(struct sweep_clients *clients);

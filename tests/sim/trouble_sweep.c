@@ -1,7 +1,8 @@
 /*
  * One node's trouble stays on that node. This crosses every trouble with every
  * kind of client (sweep_clients.h), at the primary and at a follower, on three
- * nodes and on five. It prints the longest waits at the other nodes.
+ * nodes and on five. It prints the longest waits at the other nodes. In a ring
+ * of two data centres, it does so for the clients at home and for those away.
  *
  *     trouble_sweep [--seed N] [--filter 'frozen/primary/3']
  *
@@ -25,6 +26,9 @@ enum {
     LASTING_MS = 6 * SECOND_MS, /* from then on, commands are prompt */
     LONG_CUT_MS = 40 * SECOND_MS,
     DISK_BYTES = 32 * TROUBLE_MIB,
+    HOME = 0x15, /* the nodes of two data centres */
+    AWAY = 0x2a,
+    SITES_NODES = 6,
     FEW_PAGES = 300,
     MANY_PAGES = 5000, /* above maxmemory */
 };
@@ -38,8 +42,10 @@ struct cell {
     bool is_primary;
     struct trouble_world world;
     struct sweep_clients *clients;
-    uint32_t node; /* in trouble */
-    uint32_t peer; /* an owner that is a follower at first */
+    bool is_away;      /* the clients are, in a ring of two data centres */
+    uint32_t troubled; /* a bit for each node */
+    uint32_t node;     /* in trouble, if only one is */
+    uint32_t peer;     /* an owner that is a follower at first */
     uint32_t writer_node;
     struct sim_conn *flooded; /* a subscriber at the node in trouble */
     int64_t began_ms;
@@ -71,6 +77,12 @@ static bool
 is_cell(const struct cell *cell, const char *pattern)
 {
     return fnmatch(pattern, cell->name, 0) == 0;
+}
+
+static bool
+is_troubled(const struct cell *cell, uint32_t node)
+{
+    return cell->troubled >> node & 1;
 }
 
 /* A node counts its network as slow only if most of its links are. Here only
@@ -287,6 +299,61 @@ static const struct trouble TROUBLES[] = {
     {"frozen+full", freeze_in_flood, end_flood, MANY_PAGES, false},
 };
 
+static void
+cut_wan(struct cell *cell, int64_t elapsed_ms)
+{
+    if (elapsed_ms == 0) sim_partition(cell->world.sim, HOME, AWAY);
+}
+
+static void
+mend_wan(struct cell *cell)
+{
+    sim_heal(cell->world.sim);
+}
+
+/* The home takes half as much again as each link to the other site carries. */
+static void
+narrow_wan(struct cell *cell, int64_t elapsed_ms)
+{
+    if (elapsed_ms > 0) return;
+    cell->world.writer.batch = 3;
+    for (uint32_t home = 0; home < cell->nodes; home += 2) {
+        for (uint32_t away = 1; away < cell->nodes; away += 2) {
+            sim_limit(cell->world.sim, home, away, NARROW_BYTES_PER_MS);
+            sim_limit(cell->world.sim, away, home, NARROW_BYTES_PER_MS);
+        }
+    }
+}
+
+static void
+widen_wan(struct cell *cell)
+{
+    sim_unthrottle(cell->world.sim);
+}
+
+static void
+lose_site(struct cell *cell, int64_t elapsed_ms)
+{
+    for (uint32_t node = 0; elapsed_ms == 0 && node < cell->nodes; node++) {
+        if (is_troubled(cell, node)) sim_crash(cell->world.sim, node, true);
+    }
+}
+
+static void
+restart_site(struct cell *cell)
+{
+    for (uint32_t node = 0; node < cell->nodes; node++) {
+        if (is_troubled(cell, node)) trouble_world_restart(&cell->world, node);
+    }
+}
+
+/* The site that is lost is the one without the clients. */
+static const struct trouble SITE_TROUBLES[] = {
+    {"wan-cut", cut_wan, mend_wan, FEW_PAGES, false},
+    {"wan-narrow", narrow_wan, widen_wan, FEW_PAGES, false},
+    {"site-lost", lose_site, restart_site, FEW_PAGES, true},
+};
+
 /* ---- The oracles ---- */
 
 static const char *const KIND_NAMES[SWEEP_KINDS] = {
@@ -342,7 +409,7 @@ may_unsubscribe(const struct cell *cell, uint32_t node)
         return true;
     if (is_cell(cell, "cut/*")) return node == cell->node || node == cell->peer;
     return is_cell(cell, "narrow/primary/*") ||
-           (node == cell->node && cell->trouble->ends_process);
+           (is_troubled(cell, node) && cell->trouble->ends_process);
 }
 
 /* A script that is under way at a change of primary may publish nothing. */
@@ -360,7 +427,7 @@ check_messages(struct cell *cell, uint32_t node)
         uint32_t scripted = sweep_clients_missed(cell->clients, node, from,
                                                  SWEEP_PUBLISHING_SCRIPT);
 
-        if (from == cell->node && cell->trouble->ends_process) continue;
+        if (is_troubled(cell, from) && cell->trouble->ends_process) continue;
         CHECK(cell, plain == 0 && scripted <= cell->changes,
               "node %u missed %u plain and %u scripts' messages from node %u",
               node, plain, scripted, from);
@@ -376,7 +443,7 @@ check_keys(struct cell *cell)
         CHECK(cell, evicted == 0, "node %u has evicted %llu keys", node,
               (unsigned long long)evicted);
         CHECK(cell,
-              node == cell->node ||
+              is_troubled(cell, node) ||
                   trouble_world_sickness(&cell->world, node) == SICK_NONE,
               "node %u is sick too", node);
     }
@@ -389,6 +456,10 @@ check_waits(struct cell *cell, struct sweep_waits phases[PHASES][SWEEP_KINDS])
         const struct sweep_waits *lasting = &phases[LASTING][kind];
         int64_t ms = 0;
 
+        if (!sweep_clients_have(cell->clients, kind)) {
+            buf_must_printf(cell->table, " %*s", column_width(kind), "-");
+            continue;
+        }
         for (enum phase phase = 0; phase < PHASES; phase++) {
             if (phases[phase][kind].longest_ms > ms)
                 ms = phases[phase][kind].longest_ms;
@@ -410,6 +481,7 @@ prepare(struct cell *cell, uint64_t seed)
 {
     struct trouble_world *world = &cell->world;
     uint32_t owners[SIM_NODES_MAX];
+    bool has_sites = cell->nodes == SITES_NODES;
 
     trouble_world_start(
         world,
@@ -417,6 +489,8 @@ prepare(struct cell *cell, uint64_t seed)
             .seed = seed,
             .nodes = cell->nodes,
             .workers = 1 + seed % 2,
+            .datacenters = has_sites ? 2 : 0,
+            .scope = has_sites ? "local" : NULL,
             .disk_bytes = cell->trouble->apply == crowd_disk ? DISK_BYTES
                                                              : 8 * DISK_BYTES,
             .memory = cell->trouble->apply == crowd_disk ? "4mb" : NULL});
@@ -424,11 +498,20 @@ prepare(struct cell *cell, uint64_t seed)
     cell->node = owners[cell->is_primary ? 0 : 1];
     cell->peer = owners[2];
     cell->writer_node = owners[cell->is_primary ? 1 : 0];
+    cell->troubled = 1U << cell->node;
+    if (has_sites) {
+        cell->troubled = cell->is_away ? HOME : AWAY;
+        cell->writer_node = cell->is_away && cell->trouble->ends_process;
+    }
     world->writer.prefix = SWEEP_PAGE_PREFIX;
     trouble_world_fill(world, cell->writer_node, cell->trouble->pages);
     trouble_world_write(world, cell->writer_node, 0, cell->trouble->pages);
-    cell->clients = sweep_clients_start(world->sim, cell->nodes, cell->node,
-                                        cell->trouble->pages);
+    cell->clients = sweep_clients_start(
+        world->sim, (struct sweep_config){cell->nodes, cell->troubled,
+                                          cell->trouble->pages, cell->is_away});
+    /* Entries for the clients' slot are on the WAN when it fails. */
+    if (has_sites && cell->writer_node == 0) world->writer.batch = 1;
+    if (has_sites) (void)sim_run_for(world->sim, SECOND_MS);
     if (is_beside_full(cell)) shrink_others(cell);
 }
 
@@ -496,7 +579,35 @@ is_quick(const struct cell *cell)
 {
     return is_cell(cell, "frozen/*/3") || is_cell(cell, "narrow/follower/3") ||
            is_cell(cell, "short-disk/follower/3") ||
-           is_cell(cell, "frozen+full/follower/3");
+           is_cell(cell, "frozen+full/follower/3") ||
+           is_cell(cell, "wan-cut/away/6");
+}
+
+enum {
+    NODE_CELLS = 4 * ARRAY_LEN(TROUBLES),
+    CELLS = NODE_CELLS + 2 * ARRAY_LEN(SITE_TROUBLES),
+};
+
+static struct cell
+cell_at(uint32_t i)
+{
+    struct cell cell = {0};
+    const char *place;
+
+    if (i < NODE_CELLS) {
+        cell.trouble = &TROUBLES[i / 4];
+        cell.is_primary = i & 2;
+        cell.nodes = i & 1 ? 5 : 3;
+        place = cell.is_primary ? "primary" : "follower";
+    } else {
+        cell.trouble = &SITE_TROUBLES[(i - NODE_CELLS) / 2];
+        cell.is_away = i & 1;
+        cell.nodes = SITES_NODES;
+        place = cell.is_away ? "away" : "home";
+    }
+    (void)snprintf(cell.name, sizeof(cell.name), "%s/%s/%u", cell.trouble->name,
+                   place, cell.nodes);
+    return cell;
 }
 
 int
@@ -514,15 +625,10 @@ main(int argc, char **argv)
     buf_must_printf(&table, "%-23s", "longest wait (ms)");
     for (enum sweep_kind kind = 0; kind < SWEEP_KINDS; kind++)
         buf_must_printf(&table, " %*s", column_width(kind), KIND_NAMES[kind]);
-    for (uint32_t i = 0; i < 4 * ARRAY_LEN(TROUBLES); i++) {
-        struct cell cell = {.trouble = &TROUBLES[i / 4],
-                            .is_primary = i & 2,
-                            .nodes = i & 1 ? 5 : 3,
-                            .table = &table};
+    for (uint32_t i = 0; i < CELLS; i++) {
+        struct cell cell = cell_at(i);
 
-        (void)snprintf(cell.name, sizeof(cell.name), "%s/%s/%u",
-                       cell.trouble->name,
-                       cell.is_primary ? "primary" : "follower", cell.nodes);
+        cell.table = &table;
         if (filter != NULL ? !is_cell(&cell, filter) : !is_quick(&cell))
             continue;
         buf_must_printf(&table, "\n%-23s", cell.name);

@@ -232,6 +232,12 @@ tests_sim_own_write_swarm_SOURCES = tests/sim/swarms/own_write_swarm.c \
 	tests/sim/ordered_world.c
 tests_sim_own_write_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_own_write_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/sites_swarm
+tests_sim_sites_swarm_SOURCES = tests/sim/swarms/sites_swarm.c \
+	tests/sim/swarms/lease_clients.c \
+	tests/sim/ordered_world.c
+tests_sim_sites_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_sites_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/chain_swarm
 unsanitized_programs += tests/sim/chain_swarm
 tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \

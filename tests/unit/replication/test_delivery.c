@@ -1,4 +1,5 @@
-/* When a delivery sends again. Each slot has a target of its own. */
+/* When a delivery sends again, and when it releases a slot. Each slot has a
+ * target of its own. */
 #include "cluster/replication/hints/delivery.h"
 #include "storage/store/merge/provisional.h"
 #include "support/case.h"
@@ -8,7 +9,7 @@ enum { SLOTS = 64, FIRST_WAIT_MS = 3000, SLACK_MS = 100 };
 
 static struct delivery delivery;
 static struct cells_message last;
-static uint32_t sent;
+static uint32_t sent, released;
 static uint64_t last_id;
 static int64_t now_ms;
 
@@ -18,6 +19,14 @@ target(void *context, uint32_t slot)
     (void)context;
     return (struct delivery_target){
         .set = 1, .term = slot + 2, .node = 2, .can_confirm = true};
+}
+
+static void
+release(void *context, uint32_t slot)
+{
+    (void)context;
+    (void)slot;
+    released++;
 }
 
 static uint64_t
@@ -49,9 +58,11 @@ begin(void)
 {
     static const struct delivery_host host = {
         .target = target,
+        .release = release,
         .new_id = new_id,
         .links = {.send = send_cells, .unsent = unsent}};
 
+    released = 0;
     delivery = (struct delivery){.host = &host, .store = ring_store(SLOTS, 1)};
 }
 
@@ -118,5 +129,26 @@ CASE(delivery, a_prompt_answer_shortens_the_wait_of_its_own_pass)
     cr_assert(eq(u32, run_for(SLACK_MS), 1));
     cr_assert(last.kind == CELLS_CONFIRM);
     cr_assert(eq(u32, run_for(FIRST_WAIT_MS), 1));
+    end();
+}
+
+/* The primary has the later write too, but has not said that it committed. */
+CASE(delivery, a_confirmation_does_not_cover_a_later_write)
+{
+    struct cells_message answer = {.kind = CELLS_TAKEN};
+    uint64_t term = target(NULL, 0).term;
+
+    begin();
+    delivery_note(&delivery, 0, term);
+    cr_assert(run_for(SLACK_MS) == 1 && last.kind == CELLS_CONFIRM);
+    delivery_note(&delivery, 0, term);
+    answer.id = last.id;
+    delivery_answer(&delivery, &answer, now_ms);
+    cr_assert(released == 0 && !delivery_is_clean(&delivery, 0));
+
+    cr_assert(run_for(SLACK_MS) == 1 && last.kind == CELLS_CONFIRM);
+    answer.id = last.id;
+    delivery_answer(&delivery, &answer, now_ms);
+    cr_assert(released == 1 && delivery_is_clean(&delivery, 0));
     end();
 }

@@ -43,7 +43,8 @@ def test_a_new_name_is_a_note_and_moves_nothing(start_ring):
 @pytest.mark.full
 def test_rebalance_separates_copies_that_share_a_rack(start_ring):
     ring = start_ring(6, "--io-threads", 1)
-    numbers = {pairs(row)["id"]: pairs(row)["number"] for row in ring[0].call("KULA.NODES")}
+    numbers = {pairs(row)["id"]: pairs(row)["number"]
+               for row in ring[0].call("KULA.NODES")}
     together = next(iter(set_sizes(ring[0])))
     ordered = sorted(ring, key=lambda node: numbers[node.id()] not in together)
     for node, zone in zip(ordered, "aabbcc"):
@@ -51,8 +52,9 @@ def test_rebalance_separates_copies_that_share_a_rack(start_ring):
     ring.wait_healthy()
     assert count_doubled(ring) > 0
     first, second = sorted(numbers[node.id()] for node in ordered[:2])
-    wait_for(lambda: f'Nodes {first}, {second} hold copies of the same keys, and are in rack "zone-a"'
-             in status_text(ring[0]))
+    warning = (f"Nodes {first}, {second} hold copies of the same keys, "
+               'and are in rack "zone-a"')
+    wait_for(lambda: warning in status_text(ring[0]))
     assert plan(ring[0], "rebalance")["slots_to_move"] > 0
 
     ring[0].client().mset({key: "v" * 20_000 for key in range(300)})

@@ -124,6 +124,18 @@ def test_join_keeps_the_hosts_own_files(ring, tmp_path):
     assert contents(etc) == {**before, "ring": saved_on_windows.encode()}
 
 
+def test_join_copies_no_file_that_a_link_names(ring, tmp_path):
+    # The service's user owns the folder, and root runs join.
+    etc, private = tmp_path / "etc", tmp_path / "private"
+    etc.mkdir()
+    private.write_text("# for root only\n")
+    (etc / "kula.conf").symlink_to(private)
+    join(ring.read_text())
+    assert (etc / "kula.conf.old").readlink() == private
+    assert private.read_text() == "# for root only\n"
+    assert value(etc / "kula.conf", "rack") == "zone-a"
+
+
 def test_join_refuses_a_wrong_file_and_shows_no_secret(ring, tmp_path):
     text = ring.read_text()
     join(text)

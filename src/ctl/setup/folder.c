@@ -129,6 +129,32 @@ folder_stage_with_old(struct folder *folder, const char *name,
 }
 
 int
+folder_stage_as(struct folder *folder, const char *name, const char *present)
+{
+    char temporary[PATH_MAX], piece[4096];
+    int fd = openat(folder->fd, present, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    struct buf text = {0};
+    ssize_t size;
+    int code;
+
+    if (fd < 0 && errno == ELOOP) {
+        (void)unlinkat(folder->fd, staged_name(name, temporary), 0);
+        if (linkat(folder->fd, present, folder->fd, temporary, 0) < 0)
+            return fail(folder, "write", name);
+        buf_must_add(&folder->staged, name, strlen(name) + 1);
+        return CTL_OK;
+    }
+    if (fd < 0) return fail(folder, "read", present);
+    while ((size = read(fd, piece, sizeof(piece))) > 0)
+        buf_must_add(&text, piece, (size_t)size);
+    code = size == 0 ? folder_stage(folder, name, buf_bytes(&text))
+                     : fail(folder, "read", present);
+    (void)close(fd);
+    buf_deinit(&text);
+    return code;
+}
+
+int
 folder_commit(struct folder *folder)
 {
     char temporary[PATH_MAX];

@@ -35,6 +35,10 @@ int folder_stage(struct folder *folder, const char *name, struct bytes text);
 /* The same, and first stage a copy of the present file, if any, as NAME.old. */
 int folder_stage_with_old(struct folder *folder, const char *name,
                           struct bytes text);
+/* Stage a copy of the file `present`. A symbolic link stays one: the folder's
+ * owner must not get a copy of a file that only root can read. */
+int folder_stage_as(struct folder *folder, const char *name,
+                    const char *present);
 /* Rename the staged files, in the order of their staging. */
 int folder_commit(struct folder *folder);
 

@@ -124,7 +124,10 @@ check_same_ring(const struct join *join)
     ring_copy_deinit(&installed);
     if (problem == NULL) return CTL_OK;
     return ctl_fail(join->ctl, CTL_REFUSED,
-                    "%s %s. To replace it anyway, add --force", path, problem);
+                    "%s %s. To replace it anyway, add --force. To move this "
+                    "host to another ring, first stop its node and empty its "
+                    "data directory",
+                    path, problem);
 }
 
 static int
@@ -155,7 +158,7 @@ set_config_aside(struct join *join)
         (void)snprintf(name, sizeof(name), HOST_FILE FOLDER_OLD "%d", number);
     buf_must_printf(&join->outcome.done, "Kept the former kula.conf as %s.\n",
                     name);
-    return folder_stage(&join->folder, name, buf_bytes(&join->config));
+    return folder_stage_as(&join->folder, name, HOST_FILE);
 }
 
 static int
@@ -204,7 +207,7 @@ warn_if_ignored(struct join *join, enum setting id, const char *wanted)
         return;
     buf_must_printf(&join->outcome.warnings,
                     "Only a first join sets %s. To make it %s, edit "
-                    "%s/kula.conf.\n",
+                    "%s/kula.conf and restart the node.\n",
                     settings_name(id), wanted, join->path);
 }
 

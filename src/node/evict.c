@@ -91,7 +91,8 @@ may_evict(void *self, uint32_t slot)
 {
     const struct ring *ring = self;
 
-    return sets_may_evict(ring_sets(ring), slot);
+    return !ring_shared(ring)->doubts_limit &&
+           sets_may_evict(ring_sets(ring), slot);
 }
 
 /* ---- asking, and being asked ---- */

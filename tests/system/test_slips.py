@@ -56,6 +56,7 @@ def test_an_absurd_limit_is_held_until_most_files_agree(make_ring, tmp_path):
         apply(ring[2])
         wait_for(lambda: "maxmemory of 4 MiB is held back: it is far below"
                  in status(ring[0]))
+        assert "config set maxmemory" not in status(ring[0])
         assert limit(ring[2]) == LARGE
         ring.wait_healthy()
         assert kept(ring[0]) == len(KEYS)
@@ -128,6 +129,34 @@ def test_a_node_without_a_last_limit_stays_out(make_ring, tmp_path, kind):
     path.write_text("")
     ring.start()
     assert kept(node) == len(KEYS)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("has_last_limit", [True, False])
+def test_a_restart_of_all_nodes_judges_by_present_figures(
+        make_ring, tmp_path, has_last_limit):
+    """The figures that the nodes have saved are those of an empty ring."""
+    ring, paths = start_with_files(
+        make_ring, tmp_path, "disk-max-bytes 4gb\nmaxmemory 1gb\n",
+        "--appendonly", "yes")
+    fill(ring)
+    for node in ring:
+        node.stop()
+    if not has_last_limit:
+        (ring[2].dir / "kula.limit").unlink()
+    paths[2].write_text("disk-max-bytes 4mb\nmaxmemory 1gb\n")
+    for node in reversed(ring):
+        node.start(wait=False)
+    if has_last_limit:
+        wait_for(lambda: "of 4 MiB is held back: it is far below" in ring[2].log())
+        assert limit(ring[2], "disk-max-bytes") == LARGE
+        ring.wait_healthy()
+    else:
+        assert ring[2].process.wait(TIMEOUT) == 1
+        assert "staying out of the ring" in ring[2].log()
+        paths[2].write_text(paths[0].read_text())
+        ring.start()
+    assert kept(ring[0]) == len(KEYS)
 
 
 def events(node):

@@ -27,6 +27,16 @@ is_larger(const uint64_t *gauges, uint64_t capacity_bytes)
            bytes / LARGER_TIMES > capacity_bytes;
 }
 
+/* A member starts with the gauges that it last saved, which may be those of an
+ * empty ring. Loads are not saved, so one shows that the gauges are new too. */
+static bool
+has_present_gauges(const struct members *members,
+                   const struct member_view *view)
+{
+    return gauges_unpack_limits(view->extras->gauges).memory != 0 &&
+           (view->told_ms != INT64_MIN || members_self_number(members) == 0);
+}
+
 static struct others
 survey(const struct members *members, const struct ring_map *map,
        struct low_limit limit)
@@ -42,7 +52,7 @@ survey(const struct members *members, const struct ring_map *map,
             continue;
         others.owners++;
         others.weight += view.facts->weight;
-        if (gauges_unpack_limits(gauges).memory == 0) continue;
+        if (!has_present_gauges(members, &view)) continue;
         others.known++;
         others.larger += is_larger(gauges, limit.capacity_bytes);
         others.slots += ring_map_owned(map, view.number);

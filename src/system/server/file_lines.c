@@ -73,11 +73,9 @@ file_lines_set_text(char **place, const char *text)
 }
 
 void
-file_lines_hold(struct file_lines *lines, enum setting id, const char *why,
-                const char *command)
+file_lines_hold(struct file_lines *lines, enum setting id, const char *why)
 {
     file_lines_set_text(&lines->holds[id].why, why);
-    file_lines_set_text(&lines->holds[id].command, command);
     lines->holds[id].is_released = false;
 }
 
@@ -91,7 +89,7 @@ void
 file_lines_release(struct file_lines *lines, enum setting id, bool applies)
 {
     if (!file_lines_is_held(lines, id)) return;
-    file_lines_hold(lines, id, NULL, NULL);
+    file_lines_hold(lines, id, NULL);
     lines->holds[id].is_released = applies;
 }
 
@@ -188,7 +186,7 @@ file_lines_report(struct file_lines *lines, struct node *node,
         if (lines->values[id].is_from_arguments)
             add_name(&groups.arguments, id);
         if (hold->why != NULL) {
-            finding_warn(sink, hold->command, "%s", hold->why);
+            finding_warn(sink, "", "%s", hold->why);
         } else if (overrides[id] == OVERRIDE_NONE ||
                    lines->states[id] == LINE_REFUSED) {
             report_line(lines, node, id, &groups, sink);

@@ -19,8 +19,8 @@ enum line_state {
 };
 
 struct line_hold {
-    char *why, *command; /* NULL unless it is held */
-    bool is_released;    /* reload_tick() will apply the line */
+    char *why;        /* NULL unless it is held */
+    bool is_released; /* reload_tick() will apply the line */
 };
 
 struct file_lines {
@@ -47,13 +47,12 @@ void file_lines_set_text(char **place, const char *text);
 
 /*
  * Keep a valid line out of force because it would harm the ring. Reloads leave
- * the directive alone, and the status warns with the sentences in `why` and
- * with `command`, which may be "". Both are copied.
- * These functions run on worker 0 or before the workers
- * start, with or without the lock.
+ * the directive alone, and the status warns with the sentences in `why`, which
+ * is copied. These functions run on worker 0 or before the workers start, with
+ * or without the lock.
  */
-void file_lines_hold(struct file_lines *lines, enum setting id, const char *why,
-                     const char *command);
+void file_lines_hold(struct file_lines *lines, enum setting id,
+                     const char *why);
 bool file_lines_is_held(const struct file_lines *lines, enum setting id);
 /* End a hold, if there is one. With `applies`, the value as last read takes
  * effect within a tick, if its moment is LIVE. Otherwise it waits for the next

@@ -131,7 +131,6 @@ has_ring_wide_value(struct node *node, enum setting id)
     return overrides[id] == OVERRIDE_ACTIVE;
 }
 
-/* The saved figures of the others may be old, so one of them must be heard. */
 static bool
 has_heard_ring(const struct members *members)
 {
@@ -170,33 +169,32 @@ static void
 set_state(struct limit_guard *guard, struct node *node, enum limit_state state)
 {
     guard->state = state;
-    node_shared(node)->doubts_limit = state == LIMIT_UNJUDGED;
+    node_shared(node)->doubts_limit =
+        state == LIMIT_UNJUDGED && guard->has_peers;
     if (state != LIMIT_HELD) node_shared(node)->holds_limit = false;
     lock_take(ring_lock(node_ring(node)));
     members_hold_claim(ring_members(node_ring(node)), state == LIMIT_UNJUDGED);
     lock_drop(ring_lock(node_ring(node)));
 }
 
+/* It offers no command to paste, since that one would empty the ring. */
 static void
 explain_hold(const struct limit_guard *guard, bool is_absurd)
 {
-    const char *name = settings_name(guard->wanted.id);
-    char why[TEXT_BYTES], command[TEXT_BYTES] = "";
-    bool has_command = is_absurd && guard->wanted.id == SETTING_MAXMEMORY;
+    char why[TEXT_BYTES];
 
-    (void)snprintf(why, sizeof(why),
-                   "The configured %s of %" PRIu64 " MiB is held back%s%s",
-                   name, mebibytes(guard->wanted.bytes),
-                   is_absurd ? ": it is far below the other owners', and too "
-                               "small for the data. Correct it, or give most "
-                               "nodes that limit"
-                             : " until the other owners answer",
-                   has_command ? ", as with:" : ".");
-    if (has_command)
-        (void)snprintf(command, sizeof(command),
-                       "kula-ctl config set %s %" PRIu64, name,
-                       guard->wanted.bytes);
-    file_lines_hold(guard->lines, guard->wanted.id, why, command);
+    (void)snprintf(
+        why, sizeof(why),
+        "The configured %s of %" PRIu64 " MiB is held back%s%s.",
+        settings_name(guard->wanted.id), mebibytes(guard->wanted.bytes),
+        is_absurd ? ": it is far below the other owners', and too small for "
+                    "the data. Correct it, and reload. If it is intended, "
+                    "put it in most nodes' files"
+                  : " until the other owners answer",
+        is_absurd && guard->wanted.id == SETTING_MAXMEMORY
+            ? ", or use 'kula-ctl config set'"
+            : "");
+    file_lines_hold(guard->lines, guard->wanted.id, why);
 }
 
 static void
@@ -229,8 +227,11 @@ review_first(struct limit_guard *guard, struct node *node, struct limit limit)
 {
     const char *name = settings_name(limit.id);
     uint64_t share_bytes;
+    enum low_limit_verdict verdict = judge(node, limit, &share_bytes);
 
-    if (judge(node, limit, &share_bytes) != LOW_LIMIT_ABSURD) {
+    /* A new node cannot wait: a ring that is being founded has no figures. */
+    if (verdict == LOW_LIMIT_UNKNOWN && guard->has_peers) return true;
+    if (verdict != LOW_LIMIT_ABSURD) {
         set_state(guard, node, LIMIT_ACCEPTED);
         return true;
     }
@@ -244,6 +245,16 @@ review_first(struct limit_guard *guard, struct node *node, struct limit limit)
     return false;
 }
 
+/* Having no limit is worth keeping only if the container is far larger than the
+ * new one. Otherwise loading the log could exceed the container. */
+static bool
+fits_container(struct limit last, struct limit wanted)
+{
+    if (last.id != SETTING_MAXMEMORY) return true;
+    return last.bytes > 0 ? last.bytes <= process_memory_limit()
+                          : wanted.bytes < process_memory_limit() / STEEP_TIMES;
+}
+
 /* ---- events ---- */
 
 void
@@ -254,6 +265,7 @@ limit_guard_init(struct limit_guard *guard, struct file_lines *lines,
 
     *guard = (struct limit_guard){.lines = lines,
                                   .dir_fd = dir_fd,
+                                  .has_peers = has_peers,
                                   .state = LIMIT_UNJUDGED,
                                   .wanted = wanted,
                                   .saved = {SETTING_COUNT, 0}};
@@ -261,8 +273,7 @@ limit_guard_init(struct limit_guard *guard, struct file_lines *lines,
     guard->saved = last;
     if (!is_below(wanted, last, STEEP_TIMES)) {
         guard->state = LIMIT_ACCEPTED;
-    } else if (last.id != SETTING_MAXMEMORY ||
-               last.bytes <= process_memory_limit()) {
+    } else if (fits_container(last, wanted)) {
         guard->state = LIMIT_HELD;
         guard->held = last;
         put_in_force(settings, last);

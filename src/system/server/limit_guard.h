@@ -25,6 +25,7 @@ enum limit_state {
 struct limit_guard {
     struct file_lines *lines; /* borrowed */
     int dir_fd;               /* borrowed; -1: nothing is saved */
+    bool has_peers;           /* it was a ring's member at its start */
     enum limit_state state;
     struct limit wanted, held, saved;
     int64_t judge_ms, save_ms; /* monotonic; not before */

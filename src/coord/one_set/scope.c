@@ -223,8 +223,8 @@ set_scope_local_owner(const struct coord *coord, const struct set_route *route)
     return best;
 }
 
-/* A neighbour would answer a read from its own copy, which may lack what this
- * node has written. */
+/* A node away from home would answer a read from its own copy, which may lack
+ * what this node has written, or what the home has shown. */
 uint32_t
 set_scope_relay(const struct coord *coord, struct op *op,
                 const struct set_route *route)
@@ -232,9 +232,7 @@ set_scope_relay(const struct coord *coord, struct op *op,
     uint32_t turn = op->set.tries++;
     uint32_t first = coord_link_relay(coord, route, turn);
 
-    if (op->is_write || first == RING_NOBODY ||
-        !is_away(coord->view, coord_self(coord)))
-        return first;
+    if (op->is_write || first == RING_NOBODY) return first;
     for (uint32_t i = 0; i < route->set.member_count; i++) {
         uint32_t relay = coord_link_relay(coord, route, turn + i);
 

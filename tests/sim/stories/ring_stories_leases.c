@@ -4,6 +4,7 @@
 #include "sim/stories/story.h"
 
 #include "cluster/replication/host/read_leases.h"
+#include "cluster/replication/host/summary.h"
 #include "coord/coord.h"
 #include "node/inside.h"
 
@@ -334,12 +335,18 @@ CASE(read_leases, remote_copies_do_not_commit_past_a_holder_at_home)
 CASE(read_leases, only_scope_each_waits_for_a_remote_holder)
 {
     uint32_t primary = begin_in_two_datacenters(7018);
+    uint32_t holder = summary_totals(sim_sets(sim, 1)).fed_slots > 0 ? 1 : 3;
 
-    sim_cut(sim, primary, 1, true);
+    /* It gets no entry from its feeder, and still has the other grantor. */
+    for (uint32_t i = 1; i < 6; i += 2) {
+        if (summary_totals(sim_sets(sim, i)).fed_slots == 0)
+            sim_cut(sim, i, holder, true);
+    }
+    sim_cut(sim, primary, holder, true);
     cr_expect(lt(i64, write_ms(primary), QUICK_MS));
     (void)took_ms(primary, "KULA.QUORUM SCOPE each", "+OK\r\n");
     cr_expect(lt(i64, write_ms(primary), 2 * ONE_LEASE_MS));
-    cr_expect(not(holds_lease(1)));
+    cr_expect(not(holds_lease(holder)));
     sim_free(sim);
 }
 

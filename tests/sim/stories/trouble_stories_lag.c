@@ -4,6 +4,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/replication/host/summary.h"
 #include "sim/trouble_world.h"
 
 enum {
@@ -100,6 +101,7 @@ FULL_CASE(trouble_lag, a_far_data_centre_is_compared_with_itself)
                                     .scope = "local"};
     struct scene scene;
     struct trouble_world *world = begin(&scene, &config);
+    uint32_t fed = 1;
 
     for (uint32_t i = 1; i < 6; i += 2)
         sim_limit(world->sim, scene.primary, i, NARROW_BYTES_PER_MS + 20 * i);
@@ -110,11 +112,16 @@ FULL_CASE(trouble_lag, a_far_data_centre_is_compared_with_itself)
     sim_unthrottle(world->sim);
     (void)sim_run_for(world->sim, 10 * SECOND_MS);
     cr_expect(!says(&scene, "KULA.STATUS", LAGS));
-    cr_expect(!world->was_on_probation[1]);
-    sim_limit(world->sim, scene.primary, 1, NARROW_BYTES_PER_MS);
+    /* A feeder would hold its neighbours back too. */
+    while (summary_totals(sim_sets(world->sim, fed)).fed_slots == 0) {
+        fed += 2;
+        cr_assert(lt(u32, fed, 6));
+    }
+    cr_expect(!world->was_on_probation[fed]);
+    trouble_world_narrow(world, fed, NARROW_BYTES_PER_MS);
     (void)sim_run_for(world->sim, 12 * SECOND_MS);
-    cr_expect(eq(int, trouble_world_sickness(world, 1), SICK_LAG));
-    world->was_on_probation[1] = false;
+    cr_expect(eq(int, trouble_world_sickness(world, fed), SICK_LAG));
+    world->was_on_probation[fed] = false;
     for (uint32_t i = 0; i < 6; i++)
         cr_expect(!world->was_on_probation[i], "node %u", i);
     trouble_world_end(world);

@@ -72,7 +72,10 @@ check_version(struct lease_client *client, uint32_t at, uint64_t version)
 
     if (client->kind == GET_FLUSHED && version == 0)
         version = least + least % 2;
-    if ((all->stale_nodes >> client->node & 1) && client->kind < INCR &&
+    /* In a fault, a distant copy may be too late for its own writes. */
+    if (client->is_distant &&
+        (client->kind < INCR ||
+         (!writes_key(client->kind, at) && all->world->disturbed != 0)) &&
         (version <= key->sent || client->kind == GET_FLUSHED)) {
         all->stale += version < least;
         if (client->kind != GET_FLUSHED)
@@ -199,6 +202,11 @@ send_request(struct lease_client *client)
     client->input.used = 0;
     client->is_waiting = true;
     client->is_excused = false;
+    /* Until a starting node has a map, it passes requests to any peer. */
+    client->is_distant =
+        (all->stale_nodes >> client->node & 1) ||
+        (all->stale_nodes != 0 &&
+         ring_view_map(sim_ring_view(all->world->sim, client->node)) == NULL);
     sim_send(all->world->sim, client->conn, buf_bytes(&out));
     buf_deinit(&out);
 }

@@ -21,6 +21,7 @@ struct lease_client {
     uint32_t node;
     uint64_t life;
     bool is_waiting, is_excused;
+    bool is_distant;  /* a copy far from the home may answer its request */
     bool is_strict;   /* its request may use no lease */
     uint32_t kind;    /* of the request */
     uint32_t replies; /* that it has */

@@ -345,3 +345,21 @@ CASE(wan, a_handover_does_not_hold_a_reply_for_long)
     cr_assert(strchr(sim_hear(sim, 0, 0, 6), '-') == NULL);
     sim_free(sim);
 }
+
+/* The home notices the loss of its primary first, and dc2 goes on reading. */
+CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
+{
+    struct sim *sim = start_sites(6, 0);
+    uint32_t primary = 0;
+
+    while (ordered_number(&world, primary) != sets_primary(sim_sets(sim, 0), 0))
+        primary += 2;
+    STAYS(primary, "SET k a", OK);
+    (void)sim_run_for(sim, 2 * (int64_t)WAN_MS);
+    sim_partition(sim, 1U << primary, DC2 & 0x3f);
+    STAYS(primary, "SET k b", OK);
+    sim_crash(sim, primary, false);
+    (void)sim_run_for(sim, 10);
+    (void)timed((primary + 2) % 6, "GET k", "$1\r\nb");
+    sim_free(sim);
+}

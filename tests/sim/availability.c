@@ -29,13 +29,18 @@ struct network {
 static bool
 is_running(struct sim *sim, uint32_t node)
 {
-    const struct disk *disk = sim_disk(sim, node);
-
     return sim_is_up(sim, node) && !sim_is_paused(sim, node) &&
-           (disk == NULL || disk->room_bytes != DISK_NO_ROOM) &&
            members_standing(sim_members(sim, node)) != MEMBERS_LOADING &&
            members_layout(sim_members(sim, node)) != NULL &&
            sets_status(sim_sets(sim, node))->epoch != 0;
+}
+
+static bool
+is_full(struct sim *sim, uint32_t node)
+{
+    const struct disk *disk = sim_disk(sim, node);
+
+    return disk != NULL && disk->room_bytes == DISK_NO_ROOM;
 }
 
 static bool
@@ -131,7 +136,8 @@ has_quorum(struct sim *sim, const struct network *network, uint32_t nodes,
         int index = ring_set_member_index(
             set, members_self_number(sim_members(sim, node)));
 
-        if (index >= 0 && ring_set_is_voter(set, (uint32_t)index))
+        if (index >= 0 && ring_set_is_voter(set, (uint32_t)index) &&
+            !is_full(sim, node))
             voters |= 1U << node;
     }
     return has_clique(network, voters,

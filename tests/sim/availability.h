@@ -17,8 +17,8 @@
 
 #include "sim/sim.h"
 
-/* The room_bytes of a disk that other files have filled. Its node counts as not
- * running. */
+/* The room_bytes of a disk that other files have filled. Its node counts in no
+ * quorum, but must still serve its clients. */
 enum { DISK_NO_ROOM = 1 };
 
 struct availability;

@@ -73,13 +73,12 @@ check_version(struct lease_client *client, uint32_t at, uint64_t version)
     if (client->kind == GET_FLUSHED && version == 0)
         version = least + least % 2;
     /* In a fault, a distant copy may be too late for its own writes. */
-    if (client->is_distant &&
+    if (client->may_be_stale &&
         (client->kind < INCR ||
          (!writes_key(client->kind, at) && all->world->disturbed != 0)) &&
         (version <= key->sent || client->kind == GET_FLUSHED)) {
         all->stale += version < least;
-        if (client->kind != GET_FLUSHED)
-            key->shown = max_u64(key->shown, version);
+        key->shown_away = max_u64(key->shown_away, version);
     } else if (version >= least && version <= key->sent) {
         key->shown = max_u64(key->shown, version);
         if (repeats_key(client->kind)) client->least[1] = version;
@@ -175,6 +174,20 @@ choose_request(struct lease_client *client)
     client->is_strict = kind >= STRICT_GET && kind != GET_FLUSHED;
 }
 
+/* Even at home, a node that has no map yet passes requests to any peer. And if
+ * a thread of the primary stops, remote owners confirm writes in place of both
+ * local followers, which still answer reads for each other. */
+static bool
+may_be_stale(const struct lease_client *client)
+{
+    const struct lease_clients *all = client->all;
+    const struct ordered_world *world = all->world;
+
+    return all->stale_nodes != 0 &&
+           ((all->stale_nodes >> client->node & 1) || world->has_threads ||
+            ring_view_map(sim_ring_view(world->sim, client->node)) == NULL);
+}
+
 static void
 send_request(struct lease_client *client)
 {
@@ -202,11 +215,7 @@ send_request(struct lease_client *client)
     client->input.used = 0;
     client->is_waiting = true;
     client->is_excused = false;
-    /* Until a starting node has a map, it passes requests to any peer. */
-    client->is_distant =
-        (all->stale_nodes >> client->node & 1) ||
-        (all->stale_nodes != 0 &&
-         ring_view_map(sim_ring_view(all->world->sim, client->node)) == NULL);
+    client->may_be_stale = may_be_stale(client);
     sim_send(all->world->sim, client->conn, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -277,7 +286,8 @@ lease_clients_end(struct lease_clients *all)
 
         (void)snprintf(line, sizeof(line), "get counter%u", key);
         last.keys[0] = key;
-        last.least[0] = all->keys[key].shown;
+        last.least[0] =
+            max_u64(all->keys[key].shown, all->keys[key].shown_away);
         check_replies(&last, sim_call(sim, 0, line));
     }
 }

@@ -13,6 +13,9 @@ enum { LEASE_COUNTERS = 6, LEASE_CLIENTS_EACH = 3 };
 struct lease_key {
     uint64_t sent;  /* writes so far */
     uint64_t shown; /* the highest version in any reply */
+    /* The same for distant reads. They can show a write that has committed with
+     * a remote copy, and still waits for the home's before its reply. */
+    uint64_t shown_away;
 };
 
 struct lease_client {
@@ -21,10 +24,10 @@ struct lease_client {
     uint32_t node;
     uint64_t life;
     bool is_waiting, is_excused;
-    bool is_distant;  /* a copy far from the home may answer its request */
-    bool is_strict;   /* its request may use no lease */
-    uint32_t kind;    /* of the request */
-    uint32_t replies; /* that it has */
+    bool may_be_stale; /* its request, under scope local */
+    bool is_strict;    /* its request may use no lease */
+    uint32_t kind;     /* of the request */
+    uint32_t replies;  /* that it has */
     uint32_t keys[2];
     uint64_t least[2]; /* the keys' `shown` when it was sent */
     struct buf input;

@@ -239,6 +239,7 @@ X(CONFLICT_POLICY, "conflict-policy", ENUM, WORKS, RING, LIVE, 0, "lww", 0, 0, C
 X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, RING, LIVE, 0, "auto", 0, 0, CONDITIONAL, NONE) \
 X(SCOPE, "scope", ENUM, WORKS, RING, LIVE, 0, "all", 0, 0, SCOPE, NONE) \
 X(HOME_DATACENTER, "home-datacenter", NAME, WORKS, RING, LIVE, 0, "none", 1, 0, NONE, NONE) \
+X(ONLY_HOME_VOTES, "only-home-votes", BOOL, WORKS, RING, LIVE, 0, "no", 0, 1, NONE, NONE) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, RING, LIVE, 0, "run", 0, 0, SPANNING, NONE) \
 X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, RING, LIVE, 0, "none", 0, 0, DATABASES, NONE) \
 X(COLOCATION_LEARNING, "colocation-learning", BOOL, WORKS, RING, LIVE, 0, "yes", 0, 1, NONE, NONE) \

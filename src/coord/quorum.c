@@ -160,6 +160,7 @@ needs_of(const struct ring_view *view, struct quorum quorum, struct quorum set)
         .is_strict = quorum.mode == MODE_STRICT,
         .is_conditional_safe = view->is_conditional_safe,
         .is_per_datacenter = quorum.scope == SCOPE_EACH,
+        .voting_dc = view->voting_dc,
     };
 }
 
@@ -313,12 +314,12 @@ quorum_survivors(const struct coord *coord, const uint16_t *numbers,
 }
 
 uint32_t
-quorum_surviving_voters(const struct coord *coord, const struct ring_set *set)
+quorum_surviving_electors(const struct coord *coord, const struct ring_set *set)
 {
     uint32_t survivors = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++)
-        survivors += ring_set_is_voter(set, i) &&
+        survivors += ring_set_is_elector(set, i) &&
                      quorum_is_survivor(coord, set->members[i]);
     return survivors;
 }

@@ -56,8 +56,8 @@ bool quorum_is_survivor(const struct coord *coord, uint32_t number);
 /* Count the members that the failure detector has not given up on. */
 uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
                           uint32_t count);
-uint32_t quorum_surviving_voters(const struct coord *coord,
-                                 const struct ring_set *set);
+uint32_t quorum_surviving_electors(const struct coord *coord,
+                                   const struct ring_set *set);
 /* Return true if too few members survive for this node to run the command, so
  * that waiting is pointless. */
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);

@@ -45,6 +45,17 @@ health_of(const struct member_view *view, bool is_away)
     return health;
 }
 
+/* Predictions must follow the sets, which adopt a setting only once they can.
+ */
+static uint64_t
+voting_dc_of(const struct layout *layout)
+{
+    const struct ring_sets *sets = layout != NULL ? layout->sets : NULL;
+
+    return sets != NULL && sets->rules.only_home_votes ? sets->rules.home_dc
+                                                       : 0;
+}
+
 static void
 set_health(struct worker *worker)
 {
@@ -61,6 +72,8 @@ set_health(struct worker *worker)
     /* view->self is provisional until the ring has granted a number */
     self = members_self_number(ring->members);
     count = members_count(ring->members);
+    atomic_store(&ring->view->voting_dc,
+                 voting_dc_of(members_layout(ring->members)));
     for (i = 0; i < count; i++) {
         if (!members_at(ring->members, i, &view) || view.number == 0 ||
             view.number >= RING_NUMBERS) {

@@ -313,6 +313,9 @@ topology_host_tick(struct worker *worker)
         .w_as_set = (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM),
         .write_quorum = atomic_load(&ring->view->write_quorum),
         .home_dc = atomic_load(&ring->home_dc),
+        .only_home_votes =
+            ring_setting(ring, SETTING_ONLY_HOME_VOTES) &&
+            cmd_has_level(&worker->node->shared, FEATURE_LEVEL_11),
         .has_local_quorums = has_local_quorums(ring),
         .r_follows_n = quorums_follow_n(ring, SETTING_READ_QUORUM),
         .w_follows_n = quorums_follow_n(ring, SETTING_WRITE_QUORUM),

@@ -6,6 +6,8 @@
 
 #include "bus/wire.h"
 
+enum { MASKS = 1 << RING_OWNERS_MAX }; /* values of a mask of members */
+
 static bool
 continues_run(const struct ring_sets *table, uint32_t slot)
 {
@@ -19,15 +21,17 @@ ring_sets_encode(const struct ring_sets *table, struct buf *out)
 
     wire_put_varint(out, table->epoch);
     wire_put_u64(out, table->rules.home_dc);
-    wire_put_varint(out, table->rules.write_quorum);
+    wire_put_varint(out,
+                    table->rules.write_quorum +
+                        (table->rules.only_home_votes ? RING_OWNERS_MAX : 0));
     wire_put_varint(out, table->count);
     for (uint32_t i = 0; i < table->count; i++) {
         const struct ring_set *set = &table->sets[i];
+        uint64_t masks = (uint64_t)set->away * MASKS + set->learners;
 
         wire_put_varint(out, set->member_count);
         wire_put_varint(out, set->quorum);
-        wire_put_varint(out, (uint64_t)set->learners * RING_OWNERS_MAX +
-                                 set->preferred);
+        wire_put_varint(out, masks * RING_OWNERS_MAX + set->preferred);
         for (uint32_t j = 0; j < set->member_count; j++)
             wire_put_varint(out, set->members[j]);
     }
@@ -58,11 +62,13 @@ read_set(struct wire_reader *reader, struct ring_set *set)
     set->member_count = (uint8_t)read_in_range(reader, 1, RING_OWNERS_MAX);
     everyone = (1U << set->member_count) - 1;
     set->quorum = (uint8_t)read_in_range(reader, 1, RING_OWNERS_MAX);
-    roles = read_in_range(reader, 0, everyone * RING_OWNERS_MAX - 1);
-    set->learners = (uint8_t)(roles / RING_OWNERS_MAX);
+    roles = read_in_range(reader, 0, everyone * MASKS * RING_OWNERS_MAX - 1);
+    set->away = (uint8_t)(roles / RING_OWNERS_MAX / MASKS);
+    set->learners = (uint8_t)(roles / RING_OWNERS_MAX % MASKS);
     set->preferred = (uint8_t)(roles % RING_OWNERS_MAX);
     reader->is_bad |= set->preferred >= set->member_count ||
-                      set->quorum > ring_set_voters(set) / 2 + 1;
+                      (uint64_t)(set->learners | set->away) >= everyone ||
+                      set->quorum > ring_set_electors(set) / 2 + 1;
     for (uint32_t i = 0; i < set->member_count; i++) {
         number = read_in_range(reader, number + 1, RING_NUMBERS - 1);
         set->members[i] = (uint16_t)number;
@@ -101,9 +107,12 @@ ring_sets_decode(struct bytes bytes, uint32_t slot_count)
     struct wire_reader reader = wire_reader(bytes);
     uint64_t epoch = read_in_range(&reader, 1, SET_TABLE_EPOCH_MAX);
     struct ring_set_rules rules = {.home_dc = wire_u64(&reader)};
+    uint64_t w = read_in_range(
+        &reader, 1, (rules.home_dc != 0 ? 2UL : 1UL) * RING_OWNERS_MAX);
     struct ring_sets *table;
 
-    rules.write_quorum = (uint32_t)read_in_range(&reader, 1, RING_OWNERS_MAX);
+    rules.only_home_votes = w > RING_OWNERS_MAX;
+    rules.write_quorum = (uint32_t)((w - 1) % RING_OWNERS_MAX + 1);
     table = set_table_new(slot_count,
                           (uint32_t)read_in_range(&reader, 1, slot_count));
     table->epoch = epoch;

@@ -21,7 +21,7 @@ struct group {
 /* Compared as bytes, so it has no padding. */
 struct description {
     struct group group;
-    uint16_t quorum, learners;
+    uint16_t quorum, learners, away;
     /* In a split: the previous set, and the members that the slot will keep. */
     uint16_t origin;
     struct group kept;
@@ -181,10 +181,57 @@ choose_step(const struct ring_sets *previous, const struct ring_map *map)
     return adds && !drops ? STEP_ADD : STEP_MERGE;
 }
 
+/* Return a bit for each of these nodes that is in the data centre. */
+static uint32_t
+find_in_dc(const struct ring_map *map, const uint16_t *numbers, uint32_t count,
+           uint64_t dc)
+{
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (ring_map_has_member(map, numbers[i]) &&
+            ring_map_dc(map, numbers[i]) == dc)
+            found |= 1U << i;
+    }
+    return found;
+}
+
+uint32_t
+ring_list_electors(const struct ring_map *map, const struct ring_list *list,
+                   uint64_t voting_dc, uint32_t write_quorum)
+{
+    uint32_t home = voting_dc != 0
+                        ? find_in_dc(map, list->owners, list->count, voting_dc)
+                        : 0;
+
+    return home != 0 && ring_home_can_vote_alone(
+                            (uint32_t)__builtin_popcount(home), write_quorum)
+               ? home
+               : (1U << list->count) - 1;
+}
+
+/* Return a bit for each member that only-home-votes leaves out. The home must
+ * suffice without its new members, which have no copy yet. */
+static uint16_t
+find_away(const struct description *next, const struct group *kept,
+          const struct ring_map *map, struct ring_set_rules rules)
+{
+    const struct group *group = &next->group;
+    uint32_t home, filled = 0;
+
+    if (!rules.only_home_votes) return 0;
+    home = find_in_dc(map, group->members, group->count, rules.home_dc);
+    for (uint32_t i = 0; i < group->count; i++)
+        filled += ((home & ~(uint32_t)next->learners) >> i & 1) &&
+                  has_member(kept, group->members[i]);
+    if (!ring_home_can_vote_alone(filled, rules.write_quorum)) return 0;
+    return (uint16_t)(((1U << group->count) - 1) & ~home);
+}
+
 /* A new member has no copy yet, so it does not raise the quorum. */
 static struct description
 describe(const struct ring_sets *previous, const struct ring_map *map,
-         uint32_t slot, enum step step, uint32_t write_quorum)
+         uint32_t slot, enum step step, struct ring_set_rules rules)
 {
     struct group present = present_members(previous, slot);
     struct group wanted = wanted_members(previous, map, slot);
@@ -196,7 +243,8 @@ describe(const struct ring_sets *previous, const struct ring_map *map,
 
     next.learners = find_learners(&next.group, list);
     voters = next.group.count - (uint32_t)__builtin_popcount(next.learners);
-    next.quorum = (uint16_t)min_u64(write_quorum, voters / 2 + 1);
+    next.quorum = (uint16_t)min_u64(rules.write_quorum, voters / 2 + 1);
+    next.away = find_away(&next, &kept, map, rules);
     if (step == STEP_MERGE) return next;
     next.origin = previous->of_slot[slot];
     next.kept = kept;
@@ -205,11 +253,13 @@ describe(const struct ring_sets *previous, const struct ring_map *map,
         /* A member that is about to be dropped may have no copy either. */
         next.quorum = ring_sets_of_slot(previous, slot)->quorum;
         next.learners = ring_sets_of_slot(previous, slot)->learners;
+        next.away = ring_sets_of_slot(previous, slot)->away;
         return next;
     }
     for (uint32_t i = 0; i < wanted.count; i++)
         add_member(&next.group, wanted.members[i]);
     next.learners = find_learners(&next.group, list);
+    next.away = find_away(&next, &kept, map, rules);
     return next;
 }
 
@@ -255,6 +305,7 @@ group_slots(const struct description *of_slot, uint32_t slot_count)
         set->member_count = (uint8_t)all[i].group.count;
         set->quorum = (uint8_t)all[i].quorum;
         set->learners = (uint8_t)all[i].learners;
+        set->away = (uint8_t)all[i].away;
         set->preferred = PRIMARY_UNCHOSEN;
     }
     for (uint32_t slot = 0; slot < slot_count; slot++) {
@@ -303,6 +354,7 @@ is_unchanged(const struct ring_sets *table, const struct ring_sets *previous)
 {
     if (table->count != previous->count ||
         table->rules.home_dc != previous->rules.home_dc ||
+        table->rules.only_home_votes != previous->rules.only_home_votes ||
         table->rules.write_quorum != previous->rules.write_quorum)
         return false;
     for (uint32_t slot = 0; slot < table->slot_count; slot++) {
@@ -310,6 +362,7 @@ is_unchanged(const struct ring_sets *table, const struct ring_sets *previous)
         const struct ring_set *old = ring_sets_of_slot(previous, slot);
 
         if (set->quorum != old->quorum || set->learners != old->learners ||
+            set->away != old->away ||
             memcmp(set->members, old->members, sizeof(set->members)) != 0)
             return false;
     }
@@ -330,8 +383,7 @@ ring_sets_next(const struct ring_sets *previous, const struct ring_map *map,
     ASSERT(rules.write_quorum > 0 && rules.write_quorum <= RING_OWNERS_MAX);
     ASSERT(epoch > (previous != NULL ? previous->epoch : 0));
     for (uint32_t slot = 0; slot < slot_count;) {
-        struct description next =
-            describe(previous, map, slot, step, rules.write_quorum);
+        struct description next = describe(previous, map, slot, step, rules);
 
         has_owners &= next.group.count > 0;
         for (uint32_t end = run_end(previous, map, slot); slot < end; slot++)

@@ -12,7 +12,7 @@
 
 enum {
     /* The limit of an encoded table: a header, and one set and run per slot. */
-    RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (20 + 6),
+    RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (21 + 6),
     RING_SET_INDEX_BITS = 14,
 };
 
@@ -21,7 +21,8 @@ struct ring_set {
     uint16_t members[RING_OWNERS_MAX]; /* node numbers, ascending, then 0 */
     uint8_t member_count;
     uint8_t learners;  /* a bit for each member that counts in no quorum */
-    uint8_t quorum;    /* voters that commit an entry */
+    uint8_t away;      /* likewise, but only in commits and elections */
+    uint8_t quorum;    /* electors that commit an entry */
     uint8_t preferred; /* the preferred primary, as an index into members */
     uint32_t slot_count;
 };
@@ -30,6 +31,7 @@ struct ring_set {
 struct ring_set_rules {
     uint32_t write_quorum; /* 1 to RING_OWNERS_MAX */
     uint64_t home_dc;      /* ring_name_hash() of the home data centre, or 0 */
+    bool only_home_votes;  /* false without a home */
 };
 
 /* Immutable, so threads may share it. Every slot is in one set, and every set
@@ -92,6 +94,40 @@ ring_set_voters(const struct ring_set *set)
     if (LIKELY(set->learners == 0)) return set->member_count;
     return set->member_count - (uint32_t)__builtin_popcount(set->learners);
 }
+
+/* An elector is a voter that counts in commits and elections. */
+static inline bool
+ring_set_is_elector(const struct ring_set *set, uint32_t index)
+{
+    return !((set->learners | set->away) >> index & 1);
+}
+
+static inline uint32_t
+ring_set_electors(const struct ring_set *set)
+{
+    return set->member_count -
+           (uint32_t)__builtin_popcount(set->learners | set->away);
+}
+
+/* The number of electors that meets every commit quorum. */
+static inline uint32_t
+ring_set_election_quorum(const struct ring_set *set)
+{
+    return ring_set_electors(set) - set->quorum + 1;
+}
+
+/* Return true if only-home-votes applies to so many owners at home. */
+static inline bool
+ring_home_can_vote_alone(uint32_t at_home, uint32_t write_quorum)
+{
+    return at_home >= 3 && write_quorum <= at_home / 2 + 1;
+}
+
+/* Return a bit for each position in `list` whose owner is an elector, in a ring
+ * at rest. `voting_dc` is the home under only-home-votes, and otherwise 0. */
+uint32_t ring_list_electors(const struct ring_map *map,
+                            const struct ring_list *list, uint64_t voting_dc,
+                            uint32_t write_quorum);
 
 /* The number of voters that meets every commit quorum. */
 static inline uint32_t

@@ -81,15 +81,24 @@ commit_quorum(const struct impact_quorums *quorums,
     return (uint32_t)min_u64(ring_w_of(quorums), side->list->count / 2U + 1);
 }
 
-/* It takes N - Q + 1 owners to elect another primary. */
+static uint32_t
+electors_of(const struct impact_quorums *quorums,
+            const struct impact_side *side)
+{
+    return ring_list_electors(side->map, side->list, quorums->voting_dc,
+                              ring_w_of(quorums));
+}
+
+/* It takes N - Q + 1 of the N electors to elect another primary. */
 static bool
 can_commit(const struct impact_quorums *quorums, const struct impact_side *side)
 {
     uint32_t commit = commit_quorum(quorums, side);
+    uint32_t electors = electors_of(quorums, side), up = side->up & electors;
 
-    return size_of(side->up) >= commit &&
+    return size_of(up) >= commit &&
            (side->has_primary ||
-            size_of(side->up & ~side->doubted) + commit > side->list->count);
+            size_of(up & ~side->doubted) + commit > size_of(electors));
 }
 
 /* If R just overlaps W, the primary reads once a commit quorum has confirmed
@@ -104,7 +113,8 @@ reads_at_primary(const struct impact_quorums *quorums,
            quorum_plan_cap(quorums->r, owners) +
                    quorum_plan_cap(ring_w_of(quorums), owners) ==
                owners + 1 &&
-           size_of(side->up & ~side->doubted) >= commit_quorum(quorums, side);
+           size_of(side->up & ~side->doubted & electors_of(quorums, side)) >=
+               commit_quorum(quorums, side);
 }
 
 /* Beside a primary, stand-ins count towards R only if the owners overlap every
@@ -116,8 +126,12 @@ can_read(const struct impact_quorums *quorums, const struct impact_side *side)
         (side->up & ((1U << quorums->holders) - 1)) == 0)
         return false;
     if (reads_at_primary(quorums, side)) return true;
+    /* Owners that are away cannot confirm a primary. */
     if (!is_sloppy(quorums))
-        return has_owners(quorums, side, side->up & ~side->doubted, quorums->r);
+        return has_owners(quorums, side, side->up & ~side->doubted,
+                          quorums->r) &&
+               (size_of(electors_of(quorums, side)) == side->list->count ||
+                quorums->r == 1 || can_commit(quorums, side));
     if (!can_commit(quorums, side))
         return (side->up != 0 || quorums->standins_read) &&
                has_nodes(side, quorums->sloppy_r != 0 ? quorums->sloppy_r

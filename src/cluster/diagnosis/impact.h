@@ -29,6 +29,7 @@ struct impact_quorums {
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
     bool standins_read; /* a node without the keys may answer a read */
+    uint64_t voting_dc; /* see ring_list_electors() */
 };
 
 /* The nodes on one side of a partition, as they concern one slot. */

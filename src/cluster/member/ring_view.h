@@ -43,7 +43,8 @@ struct ring_view {
 
     _Atomic uint8_t r_as_set, w_as_set; /* see ring/quorum_plan.h */
     _Atomic bool three_is_majority;
-    _Atomic bool is_spreading; /* the copies beyond three do not vote yet */
+    _Atomic bool is_spreading;  /* the copies beyond three do not vote yet */
+    _Atomic uint64_t voting_dc; /* the home, if the sets have only-home-votes */
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
     /* sloppy-quorum, or 0; and the same unless the ring's R or W is explicit */

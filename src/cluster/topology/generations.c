@@ -9,7 +9,8 @@ rules_of(const struct topology_input *input)
 {
     return (struct ring_set_rules){
         .write_quorum = (uint32_t)min_u64(input->write_quorum, RING_OWNERS_MAX),
-        .home_dc = input->home_dc};
+        .home_dc = input->home_dc,
+        .only_home_votes = input->only_home_votes && input->home_dc != 0};
 }
 
 bool
@@ -23,6 +24,7 @@ generations_are_changing(const struct members *members,
            (layout->current != NULL || layout->sets_before != NULL ||
             layout_learning_set(layout) != NULL ||
             layout->sets->rules.write_quorum != rules.write_quorum ||
+            layout->sets->rules.only_home_votes != rules.only_home_votes ||
             layout->sets->rules.home_dc != rules.home_dc);
 }
 
@@ -77,11 +79,11 @@ find_without_quorum(const struct members *members, const bool *is_absent,
 
     for (uint32_t i = 0; i < sets->count; i++) {
         const struct ring_set *set = &sets->sets[i];
-        uint32_t voters = are_new ? ring_set_overlap(set) : 0;
+        uint32_t voters = are_new ? ring_set_election_quorum(set) : 0;
         uint32_t remaining = 0, live = 0;
 
         for (uint32_t j = 0; j < set->member_count; j++) {
-            if (!ring_set_is_voter(set, j)) continue;
+            if (!ring_set_is_elector(set, j)) continue;
             remaining += !layout_is_removed(layout, set->members[j]);
             live += plan_is_up(members, set->members[j]) &&
                     !is_absent[set->members[j]];
@@ -107,7 +109,8 @@ find_needed(const struct members *members, const bool *is_absent,
                      : NULL;
 
     for (uint32_t i = 0; set != NULL && i < set->member_count; i++) {
-        if (ring_set_is_voter(set, i) && is_absent[set->members[i]])
+        if (ring_set_is_elector(set, i) && is_absent[set->members[i]] &&
+            !layout_is_removed(members_layout(members), set->members[i]))
             return set->members[i];
     }
     return RING_NOBODY;
@@ -120,12 +123,14 @@ generations_find_needed(const struct members *members,
                         bool is_any_unready)
 {
     const struct layout *layout = members_layout(members);
-    uint32_t number = find_needed(members, is_absent, layout->sets, false);
+    uint32_t number =
+        find_needed(members, is_absent, layout->sets, is_any_unready);
     struct ring_sets *next;
 
-    /* A set of the generation before may have yet to commit its seal. */
+    /* A set may also need an election, and one of the generation before may
+     * have yet to commit its seal. */
     if (number == RING_NOBODY && is_any_unready)
-        number = find_needed(members, is_absent, layout->sets_before, false);
+        number = find_needed(members, is_absent, layout->sets_before, true);
     if (number != RING_NOBODY) return number;
     next =
         ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);

@@ -73,6 +73,7 @@ struct topology_input {
     uint32_t r_as_set, w_as_set;   /* see quorum_resolve() */
     bool r_follows_n, w_follows_n; /* see ring/majority.h */
     uint64_t home_dc;              /* as in struct ring_set_rules */
+    bool only_home_votes;          /* the setting, from level 11 */
     bool has_local_quorums;        /* scope each, or scope local with a home */
     bool
         is_safe_by_majority; /* conditional writes are safe only while 2W > N */

@@ -158,6 +158,7 @@ op_check_round(const struct execution *exec, const struct local_set *local)
     uint32_t answers = set->read.copies + (set->direct.tenure != 0);
     bool is_primary = rset_held_tenure(local->log) != 0;
 
+    ASSERT_RULE(12, local->set->away == 0 || set->direct.tenure == 0);
     if (exec->is_leased) {
         ASSERT_RULE(5, rset_lease(local->log).until_ms != 0);
     } else if (has_one_worker(exec->sets) && local->removed == 0 &&

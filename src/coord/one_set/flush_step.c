@@ -180,7 +180,7 @@ leads_a_quorum(const struct coord *coord, const struct local_set *local)
     uint32_t usable = 0;
 
     for (uint32_t i = 0; i < local->set->member_count; i++)
-        usable += ring_set_is_voter(local->set, i) &&
+        usable += ring_set_is_elector(local->set, i) &&
                   coord_link_is_usable(coord, local->set->members[i]);
     return usable >= local->set->quorum &&
            rset_info(local->log).is_established &&

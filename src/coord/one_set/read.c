@@ -275,7 +275,9 @@ can_serve(const struct coord *coord, const struct op *op,
          (!op_is_batch(op) && !set_locks_allow(local, call))))
         return false;
     return plan.is_local ||
-           count_usable(coord, local->set, plan.copies) >= plan.copies;
+           (count_usable(coord, local->set, plan.copies) >= plan.copies &&
+            (LIKELY(local->set->away == 0) || info->holds_tenure ||
+             rset_reaches_electors(local->log, plan.copies)));
 }
 
 /* A lease must overlap commits even at the primary: it delays no election. */

@@ -75,7 +75,7 @@ is_hopeless(const struct coord *coord, const struct op *op,
     /* The survivors have no primary, so they must be enough to elect one. */
     if (route->primary == RING_NOBODY && route->acting != RING_NOBODY &&
         reaches_all_survivors(coord, set))
-        needed = (uint32_t)max_u64(needed, ring_set_overlap(set));
+        needed = (uint32_t)max_u64(needed, ring_set_election_quorum(set));
     return !route->is_waiting && verdict_lacks_members(coord, route, needed) &&
            ((op->is_write && op_has(op, OP_HAS_RUN)) ||
             !sloppy_has_hope(coord, op, call, set));

@@ -166,15 +166,19 @@ verdict_lacks_members(const struct coord *coord, const struct set_route *route,
                       uint32_t needed)
 {
     const struct ring_set *set = &route->set;
-    uint32_t survivors = quorum_surviving_voters(coord, set);
+    uint32_t survivors = quorum_surviving_electors(coord, set);
     uint32_t reliable = 0, doubted;
 
     if (survivors < needed) return true;
-    if (survivors == ring_set_voters(set) || route->acting == RING_NOBODY)
+    if (route->acting == RING_NOBODY ||
+        (survivors == ring_set_electors(set) &&
+         (set->away == 0 ||
+          quorum_survivors(coord, set->members, set->member_count) ==
+              set->member_count)))
         return false;
-    doubted = doubted_members(coord, set) | set->learners;
+    doubted = doubted_members(coord, set) | set->learners | set->away;
     for (uint32_t i = 0; i < set->member_count; i++)
         reliable +=
             !(doubted >> i & 1) && quorum_is_survivor(coord, set->members[i]);
-    return reliable < min_u64(needed, ring_set_overlap(set));
+    return reliable < min_u64(needed, ring_set_election_quorum(set));
 }

@@ -46,7 +46,7 @@ readiness_of(const struct coord *coord, uint64_t id,
     for (uint32_t i = 0; i < route.set.member_count; i++) {
         if (!coord_link_is_usable(coord, route.set.members[i])) continue;
         usable++;
-        voters += ring_set_is_voter(&route.set, i);
+        voters += ring_set_is_elector(&route.set, i);
     }
     if (route.acting != RING_NOBODY &&
         usable >= ring_view_cap(needs->sloppy_w, list))
@@ -54,7 +54,7 @@ readiness_of(const struct coord *coord, uint64_t id,
     if (usable >= ring_view_cap(needs->w, list) && voters >= route.set.quorum)
         return READY;
     if (route.is_waiting) return UNREACHABLE;
-    return quorum_surviving_voters(coord, &route.set) < route.set.quorum
+    return quorum_surviving_electors(coord, &route.set) < route.set.quorum
                ? LOST
                : UNREACHABLE;
 }

@@ -110,9 +110,11 @@ status_dc_write_text(const struct gather *gather, bool has_color,
     size_t i;
 
     if (!status_dc_has_several(gather)) return;
-    buf_must_printf(out, "\nScope %s, %s%s\n",
-                    value_text(gather->status, "scope"),
-                    home[0] != '\0' ? "home " : "no home", home);
+    buf_must_printf(
+        out, "\nScope %s, %s%s%s\n", value_text(gather->status, "scope"),
+        home[0] != '\0' ? "home " : "no home", home,
+        value_bool(gather->status, "only_home_votes") ? ", only the home votes"
+                                                      : "");
     table_init(&table, heads, ARRAY_LEN(heads), has_color);
     for (i = 0; i < value_count(rows); i++) {
         const redisReply *row = value_at(rows, i);
@@ -142,6 +144,8 @@ status_dc_write_json(const struct gather *gather, struct json *json)
     json_text(json, "scope", value_text(gather->status, "scope"));
     json_text(json, "home_datacenter",
               value_text(gather->status, "home_datacenter"));
+    json_bool(json, "only_home_votes",
+              value_bool(gather->status, "only_home_votes"));
     json_open(json, "datacenters", '[');
     for (i = 0; i < value_count(rows); i++) {
         const redisReply *row = value_at(rows, i);

@@ -15,10 +15,12 @@
 #include "cluster/replication/host/unusable.h"
 #include "cluster/topology/stop_permit.h"
 #include "cluster/topology/topology.h"
+#include "config/choices.h"
 #include "node/links/bus.h"
 #include "node/reports/mistakes.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
+#include "ring/sets.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -47,23 +49,45 @@ is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
            health_is_linked(ring, number);
 }
 
+/* Return true if conditional writes wait for a majority of all owners. */
+static bool
+needs_majority(const struct ring *ring)
+{
+    return atomic_load(&ring_view(ring)->scope) == SCOPE_LOCAL &&
+           ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_SAFE;
+}
+
+static uint32_t
+electors_of(const struct ring_view *view, const struct ring_list *list)
+{
+    return ring_list_electors(ring_view_map(view), list, view->voting_dc,
+                              view->write_quorum);
+}
+
 /* Return true if these other owners can read, write and elect a primary. */
 static bool
-is_quorum(const struct ring_view *view, const struct ring_list *list,
+is_quorum(const struct ring *ring, const struct ring_list *list,
           uint32_t serving)
 {
+    const struct ring_view *view = ring_view(ring);
+    uint32_t electors = electors_of(view, list);
+    uint32_t count = (uint32_t)__builtin_popcount(electors);
+    uint32_t votes = (uint32_t)__builtin_popcount(serving & electors);
     uint32_t w = ring_view_w(view, list), r = ring_view_r(view, list);
     uint32_t others = (uint32_t)__builtin_popcount(serving);
 
-    if (others < w || others < r) return false;
+    if (votes < w || others < r) return false;
+    if (count < list->count && 2 * others <= list->count &&
+        needs_majority(ring))
+        return false;
     if (atomic_load(&view->scope) == SCOPE_EACH &&
         !impact_has_quorum(ring_view_map(view), list, serving, r > w ? r : w,
                            true))
         return false;
-    /* With W = 1 an election needs all owners, and only a sloppy ring can do
+    /* With W = 1 an election needs all electors, and only a sloppy ring can do
      * without one. */
-    return others >= ring_view_overlap(list->count, w) ||
-           (!atomic_load(&view->is_strict) && others + 1 == list->count);
+    return votes >= ring_view_overlap(count, w) ||
+           (!atomic_load(&view->is_strict) && votes + 1 == count);
 }
 
 /* An owner that does not count, and why. */
@@ -89,10 +113,11 @@ keeps_quorum(const struct ring *ring, const uint8_t *peers, uint32_t slot,
     }
     excluded = unusable.refusing | unusable.repairing;
     /* Where full disks stop the writes already, a restart may be the cure. */
-    if ((uint32_t)__builtin_popcount((serving | self) & ~unusable.refusing) <
+    if ((uint32_t)__builtin_popcount((serving | self) & ~unusable.refusing &
+                                     electors_of(view, list)) <
         ring_view_w(view, list))
         excluded &= ~unusable.refusing;
-    if (is_quorum(view, list, serving & ~excluded)) return true;
+    if (is_quorum(ring, list, serving & ~excluded)) return true;
     for (uint32_t i = 0; i < list->count; i++) {
         if (!(((serving & ~excluded) | self) >> i & 1))
             *absence = (struct absence){

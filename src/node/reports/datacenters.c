@@ -9,6 +9,7 @@
 #include "node/links/bus.h"
 #include "node/services/service/api.h"
 #include "redis/command/server/admin.h"
+#include "ring/sets.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -127,6 +128,19 @@ show_home(const struct ring *ring, struct buf *out)
                       out);
 }
 
+/* Return true if only-home-votes is in effect, as the first slot shows. */
+static bool
+does_home_vote_alone(const struct ring *ring)
+{
+    const struct ring_view *view = ring != NULL ? ring_view(ring) : NULL;
+    const struct ring_map *map = view != NULL ? ring_view_map(view) : NULL;
+    const struct ring_list *list = map != NULL ? ring_map_list(map, 0) : NULL;
+
+    return list != NULL &&
+           ring_list_electors(map, list, view->voting_dc, view->write_quorum) !=
+               (1U << list->count) - 1;
+}
+
 /* Return true if `replicas` does not name this node's data centre. */
 static bool
 is_outside_replicas(const struct ring *ring)
@@ -204,6 +218,7 @@ datacenters_status(struct ring *ring, struct reply *reply)
     buf_must_add(&home, "", 1);
     reply_field(reply, "home_datacenter", home.data);
     buf_deinit(&home);
+    admin_pair_int(reply, "only_home_votes", does_home_vote_alone(ring));
     admin_pair_int(reply, "outside_replicas", is_outside_replicas(ring));
     reply_bulk_str(reply, "datacenters");
     reply_array(reply, count);

@@ -17,7 +17,7 @@ struct reply;
 struct ring;
 
 /* Append the pairs of KULA.STATUS. `ring` may be NULL. */
-enum { DATACENTERS_PAIRS = 6 };
+enum { DATACENTERS_PAIRS = 7 };
 void datacenters_status(struct ring *ring, struct reply *reply);
 /* Append the lines of INFO ring. `ring` may be NULL. */
 void datacenters_info(struct ring *ring, struct buf *out);

@@ -19,6 +19,7 @@
 #include "node/sickness_host.h"
 #include "node/time/ring_time.h"
 #include "redis/command/prefix.h"
+#include "ring/sets.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -147,6 +148,42 @@ put_finding(void *self, const struct finding *finding)
     }
 }
 
+/* Return why only-home-votes has no effect, or NULL. */
+static const char *
+why_all_vote(const struct ring *ring, const struct ring_replicas *replicas)
+{
+    char *name =
+        settings_text(ring_shared(ring)->settings, SETTING_HOME_DATACENTER);
+    uint64_t home = ring_name_hash(bytes_str(name));
+    uint32_t at_home = 0;
+
+    mem_free(name);
+    if (!cmd_has_level(ring_shared(ring), FEATURE_LEVEL_11))
+        return "It needs feature level 11; run 'kula-ctl upgrade finalize'";
+    if (!ring_has_home(ring)) return "It needs a home-datacenter";
+    if (replicas->dc_count == 0) return "It needs replicas by data centre";
+    for (uint32_t i = 0; i < replicas->dc_count; i++) {
+        if (replicas->dcs[i].dc == home) at_home = replicas->dcs[i].count;
+    }
+    if (ring_home_can_vote_alone(at_home, ring_view(ring)->write_quorum))
+        return NULL;
+    return "It needs three copies at home, and a write-quorum of at most their "
+           "majority";
+}
+
+static void
+check_votes(const struct ring *ring, const struct ring_replicas *replicas,
+            struct output *output)
+{
+    const char *why = ring_setting(ring, SETTING_ONLY_HOME_VOTES)
+                          ? why_all_vote(ring, replicas)
+                          : NULL;
+
+    if (why != NULL)
+        finding_warn(&(struct diagnosis_sink){put_finding, output}, "",
+                     "only-home-votes has no effect. %s.", why);
+}
+
 static void
 diagnose(struct ring *ring, struct diagnosis_input *input,
          struct output *output)
@@ -185,6 +222,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->rules = rules;
     input->rule_count = i;
     diagnosis_run(input, &(struct diagnosis_sink){put_finding, output});
+    check_votes(ring, &replicas, output);
     *input = (struct diagnosis_input){0};
     mem_free(primaries);
     mem_free(members);

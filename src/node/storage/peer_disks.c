@@ -24,21 +24,21 @@ capacity_of(const struct members *members, uint32_t number, double slot_ratio)
                                                 : PEER_DISKS_UNLIMITED;
 }
 
-/* Return the most that a write quorum of the other voters can hold. */
+/* Return the most that a write quorum of the other electors can hold. */
 static uint64_t
 capacity_of_set(const struct members *members, const struct ring_set *set,
                 uint32_t write_quorum, const uint16_t slots[RING_NUMBERS])
 {
     uint32_t self = members_self_number(members), count = 0;
     uint64_t needed =
-        max_u64(set->quorum, min_u64(write_quorum, ring_set_voters(set)));
+        max_u64(set->quorum, min_u64(write_quorum, ring_set_electors(set)));
     uint64_t descending[RING_OWNERS_MAX] = {0};
 
     for (uint32_t i = 0; i < set->member_count; i++) {
         uint32_t number = set->members[i], at = count;
         uint64_t bytes;
 
-        if (number == self || !ring_set_is_voter(set, i)) continue;
+        if (number == self || !ring_set_is_elector(set, i)) continue;
         bytes =
             capacity_of(members, number, (double)slots[self] / slots[number]);
         for (count++; at > 0 && descending[at - 1] < bytes; at--)

@@ -97,11 +97,12 @@ expect_equal(const struct ring_sets *a, const struct ring_sets *b)
     CHECK(a->epoch == b->epoch && a->count == b->count);
     CHECK(a->rules.write_quorum == b->rules.write_quorum);
     CHECK(a->rules.home_dc == b->rules.home_dc);
+    CHECK(a->rules.only_home_votes == b->rules.only_home_votes);
     for (uint32_t slot = 0; slot < a->slot_count; slot++) {
         const struct ring_set *x = ring_sets_of_slot(a, slot);
         const struct ring_set *y = ring_sets_of_slot(b, slot);
 
-        CHECK(x->id == y->id);
+        CHECK(x->id == y->id && x->away == y->away);
         CHECK(has_same_members_and_quorum(x, y));
         CHECK(x->preferred == y->preferred && x->slot_count == y->slot_count);
     }
@@ -355,13 +356,56 @@ CASE(sets, primaries_follow_the_home_and_spread_again_without_one)
         member->dc += member->number % 2;
     }
     for (size_t i = 0; i < ARRAY_LEN(homes); i++) {
-        advance(&table, make, (struct ring_set_rules){2, homes[i]});
+        advance(&table, make, (struct ring_set_rules){2, homes[i], false});
         for (uint32_t j = 0; j < make->count; j++) {
             CHECK((slots_led(table, make->members[j].number) > 0) ==
                   (homes[i] == 0 || make->members[j].dc == homes[i]));
         }
         cr_assert(le(dbl, peak_percent(table, make), 120));
     }
+    ring_sets_free(table);
+    make_free(make);
+}
+
+CASE(sets, only_a_home_of_three_with_its_own_majority_votes_alone)
+{
+    static const struct {
+        struct ring_set_rules rules;
+        uint32_t electors;
+    } steps[] = {{{2, 1, false}, 5}, {{2, 1, true}, 3}, {{3, 1, true}, 5},
+                 {{1, 1, true}, 3},  {{2, 2, true}, 5}, {{2, 1, true}, 3},
+                 {{2, 1, false}, 5}};
+    struct make *make = make_new(SMALL, 0, 3);
+    struct ring_sets *table = NULL;
+    struct ring_map *map;
+
+    make->replicas =
+        (struct ring_replicas){.dc_count = 2, .dcs = {{1, 3}, {2, 2}}};
+    while (make->count < 8) {
+        struct ring_member *member = make_random(make, make->count + 1, 0, 8);
+
+        member->dc += member->number % 2;
+    }
+    map = agreed(make, NULL, 1);
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        struct ring_set_rules rules = steps[i].rules;
+
+        advance(&table, make, rules);
+        ring_sets_free(round_trip(table, RING_SETS_BYTES_MAX));
+        for (uint32_t slot = 0; slot < SMALL; slot++) {
+            const struct ring_set *set = ring_sets_of_slot(table, slot);
+            uint32_t predicted = ring_list_electors(
+                map, ring_map_list(map, slot),
+                rules.only_home_votes ? rules.home_dc : 0, rules.write_quorum);
+
+            CHECK(ring_set_electors(set) == steps[i].electors);
+            CHECK((uint32_t)__builtin_popcount(predicted) == steps[i].electors);
+            for (uint32_t k = 0; k < set->member_count; k++)
+                CHECK(ring_set_is_elector(set, k) ||
+                      ring_map_dc(map, set->members[k]) != rules.home_dc);
+        }
+    }
+    ring_map_free(map);
     ring_sets_free(table);
     make_free(make);
 }
@@ -400,6 +444,7 @@ CASE(sets, malformed_tables_are_refused)
     } damage[] = {
         {0, 0},      /* epoch 0 */
         {9, 0},      /* W = 0 */
+        {9, 10},     /* only-home-votes without a home */
         {10, 9},     /* more sets than slots */
         {12, 3},     /* Q above a majority */
         {13, 3},     /* the preferred primary is no member */
@@ -430,12 +475,13 @@ CASE(sets, the_largest_table_fits_the_limit)
     struct ring_sets *table = set_table_new(SLOT_COUNT, SLOT_COUNT);
 
     table->epoch = SET_TABLE_EPOCH_MAX;
-    table->rules = (struct ring_set_rules){RING_OWNERS_MAX, UINT64_MAX};
+    table->rules = (struct ring_set_rules){RING_OWNERS_MAX, UINT64_MAX, true};
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         struct ring_set *set = &table->sets[slot];
 
         table->of_slot[slot] = (uint16_t)slot;
         set->quorum = 1;
+        set->away = 0xfe;
         while (set->member_count < RING_OWNERS_MAX) {
             set->members[set->member_count] =
                 (uint16_t)(1000 + set->member_count);

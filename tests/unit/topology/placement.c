@@ -131,7 +131,7 @@ measure(struct ring *ring)
 {
     const struct shape *shape = ring->shape;
     struct ring_sets *table = ring_sets_next(
-        NULL, ring->map, (struct ring_set_rules){2, shape->home}, 1);
+        NULL, ring->map, (struct ring_set_rules){2, shape->home, false}, 1);
     struct figures now = {(double)table->count / ring->layout->count, 0, 1, 0};
     uint32_t led[RING_NUMBERS] = {0};
     double leading = 0;

@@ -174,7 +174,8 @@ end_step(struct local_set *local)
     struct comparison *comparison = &local->comparison;
 
     repair_outvoted(local);
-    if (size_of(comparison->answered & ~(uint32_t)local->set->learners) >=
+    if (size_of(comparison->answered &
+                ~(uint32_t)(local->set->learners | local->set->away)) >=
             local->set->quorum ||
         size_of(comparison->answered | local->removed) ==
             local->set->member_count)

@@ -276,6 +276,7 @@ start_log(struct local_set *local, struct local_start start)
         .owners = set->member_count,
         .quorum = set->quorum,
         .learners = set->learners,
+        .away = set->away,
         .self = local->self,
         .run = guard_mint(sets, local->run),
         .backlog_max = sets->config.backlog_max,

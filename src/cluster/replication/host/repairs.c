@@ -15,13 +15,13 @@ static bool
 is_urgent(const struct local_set *local, uint32_t follower)
 {
     const struct sets *sets = local->sets;
-    uint32_t others = 1;
+    uint32_t others = !(local->set->away >> local->self & 1);
 
     for (uint32_t i = 0; i < sets->peer_count; i++) {
         int member = ring_set_member_index(local->set, sets->peers[i].node);
 
         others += member >= 0 && (uint32_t)member != follower &&
-                  ring_set_is_voter(local->set, (uint32_t)member) &&
+                  ring_set_is_elector(local->set, (uint32_t)member) &&
                   sets->peers[i].is_reachable;
     }
     return others < local->set->quorum || sets->is_stopping ||

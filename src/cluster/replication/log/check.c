@@ -26,12 +26,19 @@ is_whole(const struct set_status *status)
            position_equal(status->position, claim_of(status));
 }
 
-/* Return true if so many voters include one of every commit quorum. */
 static bool
-meets_every_commit(const struct rset *set, uint32_t voters)
+is_elector(const struct rset *set, uint32_t owner)
 {
-    return voters + set->options.quorum >
-           set->options.owners - set_mask_count(set->options.learners);
+    return set_is_voter(set, owner) && !(set->options.away >> owner & 1);
+}
+
+/* Return true if so many electors include one of every commit quorum. */
+static bool
+meets_every_commit(const struct rset *set, uint32_t electors)
+{
+    return electors + set->options.quorum >
+           set->options.owners -
+               set_mask_count(set->options.learners | set->options.away);
 }
 
 /* ---- Promises and positions ---- */
@@ -123,7 +130,7 @@ check_last_resort(const struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *other = status_of(set, i);
 
-        losses += set_is_voter(set, i) &&
+        losses += is_elector(set, i) &&
                   (other->may_have_lost || other->is_damaged ||
                    position_less(other->position, other->floor));
     }
@@ -145,17 +152,19 @@ void
 set_check_election(struct rset *set)
 {
     const struct set_status *own = set->own;
-    uint32_t promises = 0, votes = 0;
+    uint32_t promises = 0, away = 0, votes = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *voter = status_of(set, i);
 
         if (!set_is_voter(set, i) || voter->promise != own->promise) continue;
         promises++;
-        votes += !voter->may_have_lost &&
+        away += !is_elector(set, i);
+        votes += is_elector(set, i) && !voter->may_have_lost &&
                  !position_less(own->position, claim_of(voter));
     }
     ASSERT_RULE(4, promises >= set->options.quorum);
+    ASSERT_RULE(21, promises - away >= set->options.quorum);
     if (!meets_every_commit(set, votes) ||
         !(is_whole(own) || (own->is_forked && !own->may_have_lost)))
         check_last_resort(set);
@@ -175,7 +184,7 @@ set_check_recovery(struct rset *set)
             other->promise > own->promise)
             continue;
         answers++;
-        reliable += set_is_voter(set, i) && !other->may_have_lost;
+        reliable += is_elector(set, i) && !other->may_have_lost;
     }
     ASSERT_RULE(11, !own->is_repairing && set->recovery_end.tenure != 0);
     ASSERT_RULE(11, !position_less(own->position, set->recovery_end));
@@ -276,7 +285,7 @@ check_commit(const struct rset *set)
 {
     const struct set_status *own = set->own;
     struct position entry = {own->promise, own->commit};
-    uint32_t copies = 0, copies_with_holders = 0;
+    uint32_t copies = 0, away = 0, copies_with_holders = 0;
     bool primary_has_holders = true, knows_holders = true;
 
     ASSERT_RULE(6, own->position.tenure == own->promise);
@@ -297,9 +306,12 @@ check_commit(const struct rset *set)
             copy->synced.index < entry.index)
             continue;
         copies++;
-        copies_with_holders += holders_have(set, i, entry);
+        away += !is_elector(set, i);
+        copies_with_holders +=
+            is_elector(set, i) && holders_have(set, i, entry);
     }
     ASSERT_RULE(6, copies >= set->options.quorum);
+    ASSERT_RULE(21, copies - away >= set->options.quorum);
     ASSERT_RULE(8, copies_with_holders >= set->options.quorum);
     ASSERT_RULE(8, primary_has_holders);
     ASSERT_RULE(18, knows_holders);
@@ -354,6 +366,23 @@ set_check_new_round(const struct rset *set)
     ASSERT_RULE(7, set->round > set->history.sent_round);
 }
 
+/* `answers` has a bit for each owner. */
+static void
+check_electors(const struct rset *set, uint32_t copies, uint32_t answers)
+{
+    uint32_t found = 0, absent = 0;
+    bool is_primary = set->own->role == SET_PRIMARY;
+
+    if (!is_primary && !is_elector(set, set->options.self)) return;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (is_elector(set, i) && !set_is_removed(set, i))
+            *(answers >> i & 1 ? &found : &absent) += 1;
+    }
+    ASSERT_RULE(22, found >= copies || absent == 0 ||
+                        meets_every_commit(set, found) ||
+                        (is_primary && found >= set->options.quorum));
+}
+
 void
 set_check_confirmed(const struct rset *set, const struct rset_read *read)
 {
@@ -362,11 +391,14 @@ set_check_confirmed(const struct rset *set, const struct rset_read *read)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *other = status_of(set, i);
 
-        answers += set_is_voter(set, i) && !other->may_have_lost &&
-                   (i == set->options.self || other->echo >= read->round) &&
-                   !position_less(read->needs, claim_of(other));
+        if (set_is_voter(set, i) && !other->may_have_lost &&
+            (i == set->options.self || other->echo >= read->round) &&
+            !position_less(read->needs, claim_of(other)))
+            answers |= 1U << i;
     }
-    ASSERT_RULE(7, !read->is_confirmed || answers >= read->copies);
+    if (!read->is_confirmed) return;
+    ASSERT_RULE(7, set_mask_count(answers) >= read->copies);
+    check_electors(set, read->copies, answers);
 }
 
 void
@@ -387,6 +419,9 @@ check_holder(const struct rset *set)
     ASSERT_RULE(8, set->leases.tenure == own->promise);
     ASSERT_RULE(8, !own->is_stopping && set->sessions.seal.index == 0);
     ASSERT_RULE(8, set->pace == PACE_IN_STEP);
+    ASSERT_RULE(22, is_elector(set, set->options.self)
+                        ? (set->leases.allowed & set->options.away) == 0
+                        : own->role != SET_PRIMARY);
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_holding *holding = &set->owners[i].holding;
 

@@ -49,7 +49,7 @@ quorum_index(const struct rset *set, bool heeds_holders)
     uint64_t indexes[RING_OWNERS_MAX], best = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        indexes[i] = set_is_voter(set, i) ? acknowledged(set, i) : 0;
+        indexes[i] = set_is_elector(set, i) ? acknowledged(set, i) : 0;
         if (heeds_holders) indexes[i] = cap_by_holders(set, i, indexes[i]);
     }
     for (uint32_t i = 0; i < set->options.owners; i++) {

@@ -25,7 +25,7 @@ has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
 
     if (!set_status_is_whole(own) && (!own->is_forked || own->may_have_lost))
         return false;
-    group &= ~set->options.learners;
+    group &= set->electors;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *voter = &set->owners[i].status;
 
@@ -47,7 +47,7 @@ is_better(const struct rset *set, const struct set_status *a,
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
-        if (!set_is_voter(set, i)) continue;
+        if (!set_is_elector(set, i)) continue;
         losses += status->may_have_lost || status->is_damaged ||
                   position_less(status->position, status->floor);
     }
@@ -271,9 +271,9 @@ can_commit(const struct rset *set, uint32_t group)
     uint32_t reliable = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++)
-        reliable += includes(group, i) && set_is_voter(set, i) &&
+        reliable += includes(group, i) && set_is_elector(set, i) &&
                     !set->owners[i].status.may_have_lost;
-    return set_count_voters(set, group) >= set->options.quorum &&
+    return set_mask_count(group & set->electors) >= set->options.quorum &&
            (reliable >=
                 min_u64(set->options.quorum, set_election_quorum(set)) ||
             set_mask_count(group) == set_remaining(set));

@@ -185,7 +185,7 @@ is_tenure_confirmed(const struct rset *set)
             owner->status.promise > set->own->promise)
             continue;
         answers++;
-        reliable += set_is_voter(set, i) && !owner->status.may_have_lost;
+        reliable += set_is_elector(set, i) && !owner->status.may_have_lost;
     }
     return reliable >= set_election_quorum(set) ||
            answers == set_remaining(set) - 1;

@@ -25,7 +25,7 @@ set_fork_able_owners(const struct rset *set)
             set_copy_continues(set, owner->status.position))
             able |= 1U << i;
     }
-    return able & ~set->options.learners;
+    return able & set->electors;
 }
 
 static bool

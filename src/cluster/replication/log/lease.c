@@ -35,6 +35,7 @@ void
 rset_lease_allow(struct rset *set, uint32_t owners)
 {
     if (!set_is_voter(set, set->options.self)) return;
+    if (set_is_elector(set, set->options.self)) owners &= set->electors;
     set->leases.allowed =
         owners & ~set->options.learners & ~(1U << set->options.self);
 }
@@ -81,13 +82,15 @@ is_admitted(const struct rset *set, uint32_t primary, uint32_t holder)
 
 /* ---- The holder ---- */
 
+/* The home can replace a primary that is away without any of its grantors. */
 static bool
 may_hold(const struct rset *set, uint32_t primary)
 {
     const struct set_status *own = set->own;
 
     return is_admitted(set, primary, set->options.self) && !own->is_stopping &&
-           set->sessions.seal.index == 0 && !set_may_lag(set);
+           set->sessions.seal.index == 0 && !set_may_lag(set) &&
+           (own->role != SET_PRIMARY || set_is_elector(set, set->options.self));
 }
 
 /* If the primary's grant is enough, no commit depends on a further link. */

@@ -62,6 +62,9 @@ infers_commit(const struct rset *set, const struct set_owner *follower)
     const struct set_status *own = set->own, *status = &follower->status;
 
     return set->options.quorum <= 2 && set->options.learners == 0 &&
+           (LIKELY(set->options.away == 0) ||
+            (set_is_elector(set, set->options.self) &&
+             set_is_elector(set, (uint32_t)(follower - set->owners)))) &&
            !status->lease.needs_commits &&
            follower->told.synced.tenure == own->promise &&
            follower->told.synced.index >= own->commit &&

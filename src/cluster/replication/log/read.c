@@ -60,6 +60,32 @@ pick(const struct rset *set, uint32_t candidates, uint32_t count)
            pick_any(set, candidates & set->late, count - set_mask_count(quick));
 }
 
+/* Return how many electors a read needs besides those in `have`. They commit
+ * and elect without the owners that are away, whose word proves nothing. A
+ * follower that is away may be stale, unless its R alone includes enough
+ * electors. */
+static uint32_t
+lacking_electors(const struct rset *set, uint32_t copies, uint32_t have)
+{
+    uint32_t electors = set->electors & ~set->removed;
+    uint64_t needed = min_u64(copies, set_election_quorum(set));
+
+    if (set->own->role == SET_PRIMARY) {
+        needed = min_u64(needed, set->options.quorum);
+    } else if (!set_is_elector(set, set->options.self)) {
+        return 0;
+    }
+    needed = min_u64(needed, set_mask_count(electors));
+    return (uint32_t)(needed -
+                      min_u64(needed, set_mask_count(have & electors)));
+}
+
+bool
+rset_reaches_electors(const struct rset *set, uint32_t copies)
+{
+    return lacking_electors(set, copies, able_owners(set)) == 0;
+}
+
 /* Ask as few owners as the read needs. An owner that we hear may not hear us,
  * so an overdue read asks all. */
 static void
@@ -73,6 +99,9 @@ ask(struct rset *set, const struct rset_read *read)
         asked |= pick(set, able & ~asked & scope->groups[group],
                       set_scope_lacks(set, scope, group, asked, able));
     }
+    if (UNLIKELY(set->options.away != 0))
+        asked |= pick(set, able & ~asked & set->electors,
+                      lacking_electors(set, read->copies, asked));
     count = set_count_voters(set, asked);
     if (count < read->copies)
         asked |= pick(set, able & ~asked, read->copies - count);
@@ -102,7 +131,9 @@ confirm(struct rset *set, struct rset_read *read)
         read->needs =
             position_max(read->needs, set_status_claim(&owner->status));
     }
-    read->has_copies = answers >= read->copies;
+    read->has_copies = answers >= read->copies &&
+                       (LIKELY(set->options.away == 0) ||
+                        lacking_electors(set, read->copies, have) == 0);
     read->is_confirmed =
         read->has_copies &&
         (read->scope.group_count == 0 ||

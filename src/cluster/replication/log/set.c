@@ -106,17 +106,19 @@ advance(struct rset *set)
 struct rset *
 rset_new(const struct rset_options *options)
 {
+    uint32_t everyone = (1U << options->owners) - 1;
+    uint32_t electors = everyone & ~(options->learners | options->away);
     struct rset *set;
     struct set_owner *self;
 
     ASSERT(options->owners <= RING_OWNERS_MAX);
     ASSERT(options->self < options->owners && options->run > 0);
-    ASSERT(options->learners < (1U << options->owners) - 1);
+    ASSERT((options->learners | options->away) < everyone);
     ASSERT(options->quorum >= 1 &&
-           options->quorum <=
-               (options->owners - set_mask_count(options->learners)) / 2 + 1);
+           options->quorum <= set_mask_count(electors) / 2 + 1);
     set = mem_must_zero(sizeof(*set) + options->owners * sizeof(*self));
     set->options = *options;
+    set->electors = electors;
     self = &set->owners[options->self];
     self->run = options->run;
     self->is_heard = self->is_reachable = true;
@@ -315,11 +317,13 @@ rset_reachable(struct rset *set, uint32_t owner, bool is_reachable)
     advance(set);
 }
 
-/* With fewer voters left than the commit quorum, all of them commit. With none,
- * the learners take their place. */
+/* With fewer electors left than the commit quorum, all of them commit. With
+ * none, the other owners take their place. */
 void
 rset_remove(struct rset *set, uint32_t owner)
 {
+    uint32_t electors;
+
     ASSERT(is_peer(set, owner));
     set->removed |= 1U << owner;
     set->owners[owner] = (struct set_owner){
@@ -328,14 +332,14 @@ rset_remove(struct rset *set, uint32_t owner)
                    .is_repairing = true,
                    .is_damaged = true},
     };
+    electors = set_mask_count(set->electors & ~set->removed);
     /* Removed owners may hold leases from each other. */
-    if (set_remaining_voters(set) < set->options.quorum &&
-        set->leases.allowed != 0)
+    if (electors < set->options.quorum && set->leases.allowed != 0)
         rset_lease_recall(set, set_lease_now_ms(set));
-    set->options.quorum =
-        (uint32_t)min_u64(set->options.quorum, set_remaining_voters(set));
+    set->options.quorum = (uint32_t)min_u64(set->options.quorum, electors);
     if (set->options.quorum == 0) {
-        set->options.learners = 0;
+        set->options.learners = set->options.away = 0;
+        set->electors = (1U << set->options.owners) - 1;
         set->options.quorum = set_remaining(set);
     }
     advance(set);

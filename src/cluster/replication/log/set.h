@@ -86,8 +86,9 @@ struct rset_options {
     const struct rset_host *host;
     void *context;
     uint32_t owners;
-    uint32_t quorum;   /* voters that commit an entry; at most a majority */
+    uint32_t quorum;   /* electors that commit an entry; at most a majority */
     uint32_t learners; /* a bit for each owner that counts in no quorum */
+    uint32_t away;     /* likewise, but only in commits and elections */
     uint32_t self;
     uint64_t run;        /* greater than for any earlier rset_new() here */
     size_t backlog_max;  /* bytes of entries kept for followers */
@@ -298,6 +299,9 @@ struct rset_read {
 /* One of these serves all reads that arrived before the call. They see every
  * committed write if `copies` is at least owners - quorum + 1. */
 struct rset_read rset_begin_read(struct rset *set, uint32_t copies);
+/* Return false if the owners that are away would have to confirm such a read.
+ */
+bool rset_reaches_electors(const struct rset *set, uint32_t copies);
 /* Return true if the keys may be looked up now. The reply then waits until
  * `ticket` commits. */
 bool rset_poll_read(struct rset *set, struct rset_read *read,

@@ -96,10 +96,11 @@ struct rset {
     struct buf head;           /* likewise, for the start of a message */
     uint64_t round;
     uint64_t repairs;
-    uint32_t removed; /* a bit for each owner */
-    uint32_t late;    /* those that did not answer the last overdue read */
-    uint32_t avoided; /* see rset_avoid() */
-    bool is_avoided;  /* this owner itself */
+    uint32_t removed;  /* a bit for each owner */
+    uint32_t electors; /* those that are neither learners nor away */
+    uint32_t late;     /* those that did not answer the last overdue read */
+    uint32_t avoided;  /* see rset_avoid() */
+    bool is_avoided;   /* this owner itself */
     enum rset_rank rank;
     uint64_t past_commits[SET_BEHIND_TICKS]; /* by tick, the oldest first */
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
@@ -145,6 +146,12 @@ static inline bool
 set_is_voter(const struct rset *set, uint32_t owner)
 {
     return !(set->options.learners >> owner & 1);
+}
+
+static inline bool
+set_is_elector(const struct rset *set, uint32_t owner)
+{
+    return set->electors >> owner & 1;
 }
 
 /* Return true if a primary keeps its role only for the writes that execute. */
@@ -198,12 +205,11 @@ set_remaining_voters(const struct rset *set)
            set_mask_count(set->removed | set->options.learners);
 }
 
-/* The voters that meet every commit quorum. */
+/* The electors that meet every commit quorum. */
 static inline uint32_t
 set_election_quorum(const struct rset *set)
 {
-    return set->options.owners - set_mask_count(set->options.learners) -
-           set->options.quorum + 1;
+    return set_mask_count(set->electors) - set->options.quorum + 1;
 }
 
 /* No entry that an owner has acknowledged is later than this, unless it may
@@ -349,7 +355,8 @@ void set_election_tick(struct rset *set);
 
 /* ---- fork.c: what happens without a quorum ---- */
 
-/* At the primary: the voters that can follow its backlog and acknowledge it. */
+/* At the primary: the electors that can follow its backlog and acknowledge it.
+ */
 uint32_t set_fork_able_owners(const struct rset *set);
 
 /* ---- feed.c: only needed while some owner is distant ---- */

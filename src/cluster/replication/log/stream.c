@@ -107,7 +107,7 @@ may_overwrite(const struct rset *set, uint32_t follower)
 
     if (!set_status_is_whole(status) || set->own->commit >= lacks) return true;
     for (uint32_t i = 0; i < set->options.owners; i++)
-        others += i != follower && set_is_voter(set, i) &&
+        others += i != follower && set_is_elector(set, i) &&
                   goes_before(set, i, follower);
     return others < set->options.quorum;
 }
@@ -249,7 +249,7 @@ set_stream_spare(struct rset *set, uint32_t able)
         struct set_owner *owner = &set->owners[follower];
 
         full &= ~bit;
-        if (!set_is_voter(set, follower) ||
+        if (!set_is_elector(set, follower) ||
             set_mask_count(able & ~bit) >= set->options.quorum) {
             able &= ~bit;
             set->spared |= bit;

@@ -427,7 +427,7 @@ ordered_clients_start(struct ordered_world *world)
 
     world->clients = all;
     all->world = world;
-    for (uint32_t i = 0; i < 2 * world->nodes; i++) {
+    for (uint32_t i = 0; i < 2 * world->nodes && i < CLIENTS; i++) {
         all->clients[i] = (struct caller){.all = all, .id = i, .node = i / 2};
         think(&all->clients[i]);
     }
@@ -483,7 +483,7 @@ ordered_clients_end(struct ordered_world *world)
 
     all->is_ending = true;
     (void)sim_run_for(world->sim, 3000);
-    for (uint32_t i = 0; i < 2 * world->nodes; i++) {
+    for (uint32_t i = 0; i < 2 * world->nodes && i < CLIENTS; i++) {
         disconnect(&all->clients[i]);
         buf_deinit(&all->clients[i].in);
     }

@@ -93,7 +93,7 @@ covers_datacenters(struct sim *sim, const struct ring_view *view,
 
 /* Judge by the simulated network, not by what the nodes believe. A strict
  * write, or one of scope each, also needs the owners to be settled and linked
- * to each other. A strict one needs enough of them for an election. */
+ * to each other. A strict one needs enough electors for an election. */
 static bool
 reaches_quorum(const struct probes *probes, const struct probe *probe)
 {
@@ -103,6 +103,9 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
     const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
     uint32_t owners[SIM_NODES_MAX], count = 0, node, i;
     uint32_t w = ring_view_w(view, list);
+    uint32_t electors =
+        ring_list_electors(ring_view_map(view), list, view->voting_dc, w);
+    uint32_t votes = 0;
     bool is_strict = atomic_load(&view->is_strict);
     bool is_each = atomic_load(&view->scope) == SCOPE_EACH;
 
@@ -112,6 +115,9 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
             continue;
         }
         owners[count++] = node;
+        for (i = 0; i < list->count; i++)
+            votes += list->owners[i] == sim_ring_view(sim, node)->self &&
+                     (electors >> i & 1);
         for (i = 0; (is_strict || is_each) && i < count; i++) {
             if (!are_linked(sim, owners[i], node) ||
                 sets_status(sim_sets(sim, node))->unsettled > 0) {
@@ -122,7 +128,9 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
     if (is_each && !covers_datacenters(sim, view, list, owners, count))
         return false;
     return count >= w &&
-           (!is_strict || count >= ring_view_overlap(list->count, w));
+           (!is_strict ||
+            votes >=
+                ring_view_overlap((uint32_t)__builtin_popcount(electors), w));
 }
 
 static void

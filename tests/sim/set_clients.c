@@ -27,10 +27,12 @@ static void
 begin_read(struct owner *node, struct reader *reader)
 {
     const struct rset_options *options = &node->world->options;
+    /* An owner that is away gets enough electors only by asking nearly all. */
+    uint32_t owners = options->away >> node->id & 1 ? options->owners
+                                                    : world_voters(node->world);
 
     reader->state = READ_ASKING;
-    reader->read = rset_begin_read(node->set, world_voters(node->world) -
-                                                  options->quorum + 1);
+    reader->read = rset_begin_read(node->set, owners - options->quorum + 1);
 }
 
 void

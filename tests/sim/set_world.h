@@ -203,7 +203,8 @@ static inline uint32_t
 world_voters(const struct world *world)
 {
     return world->options.owners -
-           (uint32_t)__builtin_popcount(world->options.learners);
+           (uint32_t)__builtin_popcount(world->options.learners |
+                                        world->options.away);
 }
 
 static inline bool

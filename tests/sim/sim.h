@@ -56,6 +56,7 @@ struct sim_ring {
     uint32_t racks;       /* node i is in rack i % racks; 0: each in its own */
     int64_t wan_delay_ms; /* between data centres, one way; jitter on top */
     const char *scope, *home; /* NULL: the default */
+    bool only_home_votes;
 };
 
 /* Every node keeps a log. */

@@ -247,6 +247,8 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
     if (ring->scope != NULL) set_named(node->settings, "scope", ring->scope);
     if (ring->home != NULL)
         set_named(node->settings, "home-datacenter", ring->home);
+    if (ring->only_home_votes)
+        set_named(node->settings, "only-home-votes", "yes");
 }
 
 static void

@@ -91,6 +91,21 @@ def test_settings_and_lag_are_reported(make_ring):
     assert float(metrics["kula_throttled_total"]) == 0
 
 
+@pytest.mark.full
+def test_the_status_shows_whether_only_the_home_votes(make_ring):
+    ring, east, west = start_two(make_ring, 3, "--scope", "local",
+                                 "--only-home-votes", "yes")
+    ring.start()
+    assert "It needs a home-datacenter" in east[0].ctl("status").stdout
+    assert not status(east[0])["only_home_votes"]
+    east[0].call("CONFIG", "SET", "home-datacenter", "east")
+    wait_for(lambda: status(west[0])["only_home_votes"])
+    assert "home east, only the home votes" in west[0].ctl("status").stdout
+    east[0].call("CONFIG", "SET", "write-quorum", 4)
+    wait_for(lambda: "at most their majority" in east[0].ctl("status").stdout)
+    assert not status(east[0])["only_home_votes"]
+
+
 def node_table(node):
     lines = node.ctl("status").stdout.split("\n\n")[1].splitlines()
     return [line.split() for line in lines]

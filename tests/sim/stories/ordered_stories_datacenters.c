@@ -2,6 +2,7 @@
  * Ordered replication in two data centres, 80 ms apart. The even nodes are in
  * dc1, which is the home, and the odd ones in dc2.
  */
+#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
 #include "sim/ordered_world.h"
@@ -178,4 +179,162 @@ CASE(ordered_sites, lag_follows_the_slowest_member)
     cr_assert(eq(i64, figure_of_dc2(primary, "lag_ms="), 0));
     cr_assert(eq(i64, figure_of_dc2(primary, "dirty_slots="), 0));
     sim_free(sim);
+}
+
+/* ---- only-home-votes ---- */
+
+static struct sim *
+start_voting_home(void)
+{
+    struct sim *sim = start_sites();
+
+    agree_on("CONFIG SET only-home-votes yes");
+    return sim;
+}
+
+static void
+crash(uint32_t nodes)
+{
+    for (uint32_t node = 0; node < NODES; node++) {
+        if (nodes >> node & 1) sim_crash(world.sim, node, false);
+    }
+    (void)sim_run_for(world.sim, DETECTED_MS);
+}
+
+static bool
+mentions(uint32_t node, const char *line, const char *text)
+{
+    return strstr(sim_call(world.sim, node, line), text) != NULL;
+}
+
+#define IS_UNSAFE(node) mentions(node, "KULA.SAFETOSTOP", "lose their quorum")
+
+CASE(home_votes, the_home_survives_a_failure_without_the_other_site)
+{
+    struct sim *sim = start_voting_home();
+    uint32_t primary = leading_node(0), other = (primary + 2) % NODES;
+
+    STAYS(other, "RPUSH queue a b", ":2");
+    crash(DC2);
+    cr_assert(not(IS_UNSAFE(primary)));
+    crash(1U << primary);
+    cr_assert(IS_UNSAFE(other));
+    cr_assert(not(mentions(other, "KULA.STATUS", "fail on")));
+    STAYS(other, "SET lock a NX", OK);
+    STAYS(other, "LPOP queue", "$1\r\na");
+    STAYS(other, "FLUSHALL", OK);
+    sim_free(sim);
+}
+
+CASE(home_votes, safe_locks_survive_a_failure_in_each_site)
+{
+    struct sim *sim = start_voting_home();
+    uint32_t primary = leading_node(0), other = (primary + 2) % NODES;
+
+    agree_on("CONFIG SET conditional-writes safe");
+    crash(1U << primary | 1U << 1);
+    WAITS(other, "SET lock a NX", OK);
+    WAITS(3, "SET lock b NX", "$-1");
+    cr_assert(IS_UNSAFE(3));
+    sim_free(sim);
+}
+
+CASE(home_votes, remote_owners_do_not_replace_two_at_home)
+{
+    struct sim *sim = start_voting_home();
+    uint32_t primary = leading_node(0);
+
+    crash(DC1 & ~(1U << primary));
+    STAYS(primary, "SET lock a NX", "-NOQUORUM");
+    (void)timed(1, "SET lock a NX", "-NOQUORUM");
+    (void)timed(primary, "SET k a", OK);
+    (void)timed(1, "GET k", "$1\r\na");
+    sim_free(sim);
+}
+
+/* The home's followers elect another primary, which the other site misses. */
+CASE(home_votes, a_deposed_primary_does_not_read_with_remote_answers)
+{
+    struct sim *sim = start_voting_home();
+    uint32_t primary = leading_node(0), other = (primary + 2) % NODES;
+    uint32_t followers = DC1 & ~(1U << primary);
+
+    STAYS(primary, "KULA.QUORUM MODE strict", OK);
+    STAYS(primary, "SET k old", OK);
+    sim_partition(sim, followers, (DC1 | DC2) & ~followers);
+    (void)timed(primary, "GET k", "-NOQUORUM");
+    (void)sim_run_for(sim, DETECTED_MS);
+    STAYS(other, "SET k new XX", OK);
+    (void)timed(primary, "GET k", "-NOQUORUM");
+    sim_heal(sim);
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+    (void)timed(primary, "GET k", "$3\r\nnew");
+    sim_free(sim);
+}
+
+CASE(home_votes, a_takeover_keeps_safe_locks)
+{
+    struct sim *sim = start_voting_home();
+
+    agree_on("CONFIG SET conditional-writes safe");
+    WAITS(0, "SET lock a NX", OK);
+    crash(DC1);
+    (void)sim_run_for(sim, 30000);
+    cr_assert(ne(chr,
+                 sim_call(sim, 1,
+                          "KULA.TOPOLOGY APPLY FORCE REMOVE node0:6379 "
+                          "node2:6379 node4:6379")[0],
+                 '-'));
+    (void)sim_run_for(sim, 5000);
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+    (void)timed(3, "GET lock", "$1\r\na");
+    (void)timed(3, "SET other a NX", OK);
+    sim_free(sim);
+}
+
+/* A node outside the set must not take a remote owner's word for the tenure. */
+CASE(home_votes, nodes_outside_a_set_read_through_its_primary)
+{
+    char line[32];
+
+    world = (struct ordered_world){.nodes = NODES + 2,
+                                   .ring = {.replicas = 3,
+                                            .read_quorum = 2,
+                                            .write_quorum = 2,
+                                            .is_strict = true,
+                                            .datacenters = 2,
+                                            .wan_delay_ms = WAN_MS / 2,
+                                            .home = "dc1",
+                                            .only_home_votes = true}};
+    ordered_start(&world, 1, 1, world.nodes, getenv("SIM_NOISY") != NULL);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    for (uint32_t key = 0; key < 16; key++) {
+        (void)snprintf(line, sizeof(line), "INCR k%u", key);
+        (void)timed(1, line, ":1");
+        (void)sim_run_for(world.sim, 100);
+        (void)snprintf(line, sizeof(line), "GET k%u", key);
+        (void)timed(1, line, "$1\r\n1");
+    }
+    sim_free(world.sim);
+}
+
+CASE(home_votes, the_setting_waits_for_level_11)
+{
+    world = (struct ordered_world){
+        .nodes = NODES,
+        .level = FEATURE_LEVEL_10,
+        .ring = {
+            .replicas = 3, .datacenters = 2, .scope = "local", .home = "dc1"}};
+    ordered_start(&world, 1, 1, NODES, getenv("SIM_NOISY") != NULL);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    cr_assert(mentions(0, "CONFIG SET only-home-votes yes", "level 11"));
+    sim_set_setting(world.sim, SETTING_ONLY_HOME_VOTES, "yes");
+    (void)sim_run_for(world.sim, 5000);
+    cr_assert(eq(u64, sim_node(world.sim, 0)->ring->view->voting_dc, 0));
+    cr_assert(mentions(0, "KULA.STATUS", "needs feature level 11"));
+    (void)sim_call(world.sim, 0, "KULA.FEATURE RAISE");
+    (void)sim_run_for(world.sim, 5000);
+    cr_assert(ne(u64, sim_node(world.sim, 0)->ring->view->voting_dc, 0));
+    cr_assert(not(mentions(0, "KULA.STATUS", "has no effect")));
+    sim_free(world.sim);
 }

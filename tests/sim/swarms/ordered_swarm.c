@@ -2,7 +2,7 @@
  * ordered_swarm.c - whole nodes with ordered replication, under random faults.
  *
  *     ordered_swarm [--seed N] [--count N] [--failures N] [--log 1] [--noisy 1]
- *                   [--threads 1] [--levels 1] [--level N]
+ *                   [--threads 1] [--levels 1] [--level N] [--home 1]
  *
  * With an even seed, one node at a time fails, joins or leaves, and the clients
  * of all others must get no error. With an odd seed, partitions and pauses come
@@ -16,6 +16,9 @@
  * notes promise an upgrade, or at that of --level. It is raised just before or
  * during one of the events. Up to two nodes get the new level an event or two
  * earlier. Without arguments, the last seed has this option.
+ *
+ * --home has two data centres and only-home-votes. That setting and the home
+ * change just before or during the events, and every seed has partitions.
  */
 #include "base/feature_level.h"
 #include "cluster/member/inside.h"
@@ -34,7 +37,8 @@ enum {
     FAILURES_MAX = 5,
     PAUSE_MAX_MS = 4000,
     WATCH_MS = 5,
-    RETRY_MS = 100
+    RETRY_MS = 100,
+    DC1 = 0x55 /* the even nodes */
 };
 
 struct run {
@@ -47,7 +51,7 @@ struct run {
 };
 
 struct options {
-    bool has_log, has_threads, has_levels, is_noisy;
+    bool has_log, has_threads, has_levels, has_home, is_noisy;
     uint32_t level; /* 0: the seed chooses */
 };
 
@@ -108,6 +112,9 @@ shake(void *context)
     int64_t until_ms = sim_now_ms(sim) + 1 + roll(run, 1500);
 
     if (run->is_calm) return;
+    /* Cut the WAN, perhaps with one node on the wrong side. */
+    if (run->world.ring.home != NULL && side % 2 == 0)
+        side = DC1 ^ roll(run, 2) << node;
     switch (roll(run, 4)) {
     case 0: sim_partition(sim, side, ~side & 255); break;
     case 1:
@@ -120,6 +127,49 @@ shake(void *context)
     }
     sim_at(sim, until_ms, heal, run);
     sim_at(sim, sim_now_ms(sim) + 1 + roll(run, 3000), shake, run);
+}
+
+/* ---- Data centres ---- */
+
+/* R = 5 makes reads linearizable everywhere, and a primary needs only two. */
+static void
+add_datacenters(struct sim_ring *ring, uint64_t seed)
+{
+    ring->datacenters = 2;
+    ring->read_quorum = 5;
+    ring->wan_delay_ms = 5 + (int64_t)(seed % 4) * 10;
+    ring->scope = "all";
+    ring->home = "dc1";
+    ring->only_home_votes = seed % 4 != 0;
+}
+
+static void
+change_votes(void *context)
+{
+    static const char *const lines[] = {
+        "CONFIG SET only-home-votes yes\r\n",
+        "CONFIG SET only-home-votes no\r\n",
+        "CONFIG SET home-datacenter dc1\r\n",
+        "CONFIG SET home-datacenter dc2\r\n",
+        "CONFIG SET only-home-votes yes home-datacenter dc1\r\n",
+        "CONFIG SET only-home-votes yes home-datacenter dc2\r\n"};
+    struct run *run = context;
+    struct sim *sim = run->world.sim;
+    const char *line = lines[roll(run, ARRAY_LEN(lines))];
+    uint32_t node = pick(run, run->members);
+
+    /* A node that has yet to join would keep the value to itself. */
+    if (!run->is_calm && ordered_number(&run->world, node) != 0 &&
+        !sim_ring_view(sim, node)->is_alone)
+        sim_say(sim, node, 0, line);
+}
+
+/* Return the members that are in the node's data centre. */
+static uint32_t
+neighbours_of(const struct run *run, uint32_t node)
+{
+    if (run->world.ring.datacenters == 0) return run->members;
+    return run->members & (uint32_t)DC1 << node % 2;
 }
 
 /* ---- Feature levels ---- */
@@ -267,7 +317,7 @@ change_members(struct run *run, uint32_t node)
     uint32_t number = ordered_number(world, node);
 
     if (outside != 0 &&
-        (__builtin_popcount(run->members) <= 3 || roll(run, 2))) {
+        (__builtin_popcount(neighbours_of(run, node)) <= 3 || roll(run, 2))) {
         node = pick(run, outside);
         world->disturbed |= 1U << node;
         sim_wipe(world->sim, node);
@@ -344,6 +394,11 @@ run_events(struct run *run)
         if (world->level != 0 && i < raising && raising - i <= 2 &&
             roll(run, 3) > 0)
             raise_early(run, pick(run, run->members));
+        if (world->ring.home != NULL) {
+            sim_at(world->sim, sim_now_ms(world->sim) + roll(run, 600),
+                   change_votes, run);
+            wait_up_to(run, 600);
+        }
         if (world->has_threads && roll(run, 2)) sim_await_write(world->sim);
         disturb(run);
         if (world->log != NULL) ordered_crash(world);
@@ -369,9 +424,11 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
 {
     const bool has_log = options.has_log, has_threads = options.has_threads;
     const uint64_t seed = number % SIM_TOKENS;
-    struct run run = {.is_rough = seed % 2 == 1, .is_noisy = options.is_noisy};
+    struct run run = {.is_rough = seed % 2 == 1 || options.has_home,
+                      .is_noisy = options.is_noisy};
     struct ordered_world *world = &run.world;
-    uint32_t started = 3 + (uint32_t)(seed / 2 % 3);
+    uint32_t started = options.has_home ? 6 + (uint32_t)(seed % 2)
+                                        : 3 + (uint32_t)(seed / 2 % 3);
     const struct sim_log log = {
         .policy = (enum log_policy)((seed / 2 + seed / 6) % 3),
         .segment_bytes = 128 * 1024,
@@ -379,14 +436,15 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = number;
-    (void)snprintf(running_options, sizeof(running_options), "%s%s%s%s%.0u",
+    (void)snprintf(running_options, sizeof(running_options), "%s%s%s%s%s%.0u",
+                   options.has_home ? " --home 1" : "",
                    options.has_log ? " --log 1" : "",
                    options.has_threads ? " --threads 1" : "",
                    options.has_levels ? " --levels 1" : "",
                    options.level != 0 ? " --level " : "", options.level);
     world->has_threads = has_threads;
     world->log = has_log ? &log : NULL;
-    world->nodes = started + 1;
+    world->nodes = options.has_home ? 8 : started + 1;
     if (options.has_levels)
         world->level = options.level != 0 ? options.level : level_of(seed);
     world->ring = (struct sim_ring){
@@ -398,6 +456,7 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
         .vnodes = number >= SIM_TOKENS ? SIM_VNODES : 0,
         .net_delay_ms = 1 + (int64_t)(seed % 5),
         .clock_offset_ms = 100};
+    if (options.has_home) add_datacenters(&world->ring, seed);
     run.members = (1U << started) - 1;
     ordered_start(world, seed,
                   has_threads ? sim_threads_of_seed(seed)
@@ -444,6 +503,7 @@ main(int argc, char **argv)
         .has_log = plain_option(argc, argv, "--log", 0) != 0,
         .has_threads = plain_option(argc, argv, "--threads", 0) != 0,
         .has_levels = plain_option(argc, argv, "--levels", 0) != 0,
+        .has_home = plain_option(argc, argv, "--home", 0) != 0,
         .level = (uint32_t)plain_option(argc, argv, "--level", 0),
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
     struct totals totals = {0};

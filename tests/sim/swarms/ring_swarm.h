@@ -136,6 +136,8 @@ void faults_wipe(struct world *world, uint32_t node, bool keeps_id);
 /* End the faults that are due, or all of them if `at_once`. */
 void faults_end(struct world *world, bool at_once);
 /* Start the next node that has never run. */
+/* Now and then, change only-home-votes or the home. */
+void faults_change_votes(struct world *world);
 void faults_join(struct world *world, struct totals *totals);
 /* Now and then, propose a membership change, wipe a node, fill its disk, or
  * edit the racks. */

@@ -227,6 +227,26 @@ faults_wipe_hints(struct world *world, struct totals *totals)
 }
 
 void
+faults_change_votes(struct world *world)
+{
+    static const char *const lines[] = {
+        "CONFIG SET only-home-votes no\r\n",
+        "CONFIG SET only-home-votes yes home-datacenter dc1\r\n",
+        "CONFIG SET only-home-votes yes home-datacenter dc2\r\n"};
+    uint32_t node = (uint32_t)rng_below(&world->dice, world->present);
+    uint32_t which = (uint32_t)rng_below(&world->dice, 200);
+
+    if (which >= ARRAY_LEN(lines) || !world->plan.has_faults) return;
+    /* A node that has yet to join would keep the value to itself. */
+    if (!sim_is_up(world->sim, node) ||
+        members_self_number(sim_members(world->sim, node)) == 0 ||
+        sim_ring_view(world->sim, node)->is_alone)
+        return;
+    say(world, "change the votes, to", which);
+    sim_say(world->sim, node, 0, lines[which]);
+}
+
+void
 faults_join(struct world *world, struct totals *totals)
 {
     say(world, "join", world->present);

@@ -242,6 +242,7 @@ run_faults(struct world *world, struct totals *totals)
             faults_change_members(world, totals);
         }
         if (world->with.large) large_step(world, totals);
+        if (world->ring->only_home_votes) faults_change_votes(world);
         if (world->with.hints) faults_wipe_hints(world, totals);
         if (world->plan.has_faults &&
             rng_below(&world->dice, world->plan.fault_one_in) == 0) {
@@ -456,6 +457,8 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     if (with->churn) add_churn(&world->plan, dice);
     if (with->large) add_size(&world->plan);
     if (with->datacenters) add_datacenters(world, &ring);
+    ring.only_home_votes = with->datacenters && ring.home != NULL &&
+                           ring.replicas == 3 && seed % 3 != 0;
     /* by the number, so that the others' dice fall as they did without */
     world->plan.keeps_siblings = seed % 8 == 3 && !with->quorums &&
                                  !with->churn && !with->datacenters &&

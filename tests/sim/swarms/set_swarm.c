@@ -2,10 +2,11 @@
  * set_swarm.c - one replica set under random clients and faults.
  *
  *     set_swarm [--seed N] [--count N] [--noisy 1] [--failures N] [--threads 1]
- *               [--sites 1]
+ *               [--sites 1] [--home 1]
  *
  * With --sites 1, and in some seeds of the default run, the owners are in two
  * or three data centres. Some of those sets begin at a level without feeders.
+ * --home 1 has two data centres, and only-home-votes.
  */
 #include "sim/set_world.h"
 
@@ -81,6 +82,24 @@ spread_over_sites(uint64_t seed, struct rset_options *options)
     options->feature_level = &feature_level;
     feature_level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
     return shapes[at].sites;
+}
+
+/* Return the number of data centres. The home may have a fourth owner. */
+static uint32_t
+let_only_home_vote(uint64_t seed, struct rset_options *options)
+{
+    static const struct {
+        uint32_t owners, quorum, away;
+    } shapes[] = {{6, 2, 0x2a}, {6, 2, 0x2a}, {6, 2, 0x2a}, {6, 1, 0x2a},
+                  {5, 2, 0x0a}, {6, 2, 0x0a}, {6, 3, 0x0a}};
+    size_t at = seed / 7 % ARRAY_LEN(shapes);
+
+    options->owners = shapes[at].owners;
+    options->quorum = shapes[at].quorum;
+    options->away = shapes[at].away;
+    options->learners = 0;
+    options->feature_level = NULL;
+    return 2;
 }
 
 static struct plan
@@ -348,7 +367,7 @@ add_totals(struct world_totals *sum, const struct world_totals *totals)
     sum->fed_repairs += totals->fed_repairs;
 }
 
-static bool has_threads, has_sites;
+static bool has_threads, has_sites, has_home;
 
 static void
 run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
@@ -356,7 +375,9 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
 {
     uint64_t blocks = mem_live_count();
     struct rset_options options = choose_options(seed);
-    uint32_t sites = has_sites ? spread_over_sites(seed, &options) : 0;
+    uint32_t sites = has_home    ? let_only_home_vote(seed, &options)
+                     : has_sites ? spread_over_sites(seed, &options)
+                                 : 0;
     struct world *world = world_new(seed, &options);
     struct plan plan = choose_plan(world);
     bool is_known_to_be_new = world_random(world, 4) > 0;
@@ -386,9 +407,9 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     PLAIN_CHECK(tally, !world->failure[0],
                 "%u owners, quorum %u\n  %s\n"
                 "replay: tests/sim/set_swarm --seed %llu --count 1 --threads "
-                "%d --sites %d --noisy 1",
+                "%d --sites %d --home %d --noisy 1",
                 options.owners, options.quorum, world->failure,
-                (unsigned long long)seed, has_threads, has_sites);
+                (unsigned long long)seed, has_threads, has_sites, has_home);
     add_totals(sum, &world->totals);
     world_free(world);
     if (mem_live_count() != blocks)
@@ -425,11 +446,13 @@ main(int argc, char **argv)
          seed++) {
         has_sites =
             plain_option(argc, argv, "--sites", argc == 1 && seed % 7 == 0);
+        has_home =
+            plain_option(argc, argv, "--home", argc == 1 && seed % 7 == 3);
         replay_size = (size_t)snprintf(
             replay, sizeof(replay),
             "replay: tests/sim/set_swarm --seed %llu --count 1 --threads %d "
-            "--sites %d\n",
-            (unsigned long long)seed, has_threads, has_sites);
+            "--sites %d --home %d\n",
+            (unsigned long long)seed, has_threads, has_sites, has_home);
         run_seed(&tally, seed, is_noisy, &sum);
     }
     printf("%llu writes, %llu reads, %llu duplicates, %llu uncertain, "

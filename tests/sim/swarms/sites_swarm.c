@@ -5,7 +5,8 @@
  *
  * The clients are those of lease_swarm. Their reads must be linearizable at
  * home, and may be stale elsewhere. The seed also chooses commit logs with disk
- * tiers, interleaved threads, and a feature level without feeders.
+ * tiers, interleaved threads, a feature level without feeders, and
+ * only-home-votes.
  */
 #include "base/feature_level.h"
 #include "cluster/replication/host/summary.h"
@@ -297,7 +298,8 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
                                     .net_delay_ms = 1,
                                     .wan_delay_ms = 10 + (int64_t)(seed % 23),
                                     .scope = "local",
-                                    .home = "dc1"};
+                                    .home = "dc1",
+                                    .only_home_votes = seed / 2 % 2 == 1};
     ordered_start(world, seed, 1 + world->has_threads, NODES, is_noisy);
     sim_set_setting(world->sim, SETTING_QUORUM_TIMEOUT_MS, "2000");
     (void)sim_run_for(world->sim, 3000); /* the primary moves home */

@@ -323,20 +323,54 @@ CASE(ordered_log, with_always_a_member_that_starts_on_a_full_disk_replies)
     end();
 }
 
+static void
+apply_change(const char *verb, uint32_t number)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY %s %u", verb,
+                   number);
+    cr_assert(strstr(sim_call(world.sim, 0, line), "description") != NULL);
+}
+
 CASE(ordered_log, a_member_that_starts_on_a_full_disk_can_leave)
 {
     struct sim *sim = start_of(4, 4, LOG_SYNC_EVERYSEC);
-    uint32_t number = ordered_number(&world, 3);
-    char line[64];
 
     set_keys(sim, 0, 100, "v");
     restart_on_full_disk(3);
-    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u", number);
-    cr_assert(strstr(sim_call(sim, 0, line), "description") != NULL);
+    apply_change("LEAVE", ordered_number(&world, 3));
     (void)sim_run_for(sim, 15000);
     cr_assert(!sim_is_up(sim, 3)); /* it exits once it is removed */
     has_keys(sim, 0, 100, "v");
     end();
+}
+
+/* During a join, sets have four voters, and elect with three. */
+CASE(ordered_log, jobs_names_a_full_member_that_an_election_needs)
+{
+    struct sim *sim = start_of(4, 3, LOG_SYNC_EVERYSEC);
+    uint32_t lost = ordered_number(&world, 2), named = 0;
+    char text[64];
+
+    cr_assert(fill(0, 1000) == 1000);
+    SAYS(sim, 0, "CONFIG SET transfer-rate 1kb", "+OK\r\n");
+    sim_start(sim, 3);
+    (void)sim_run_for(sim, 5000);
+    restart_on_full_disk(3);
+    for (uint32_t node = 0; node < 3; node++)
+        sim_crash(sim, node, false);
+    sim_start(sim, 0);
+    sim_start(sim, 1);
+    (void)sim_run_for(sim, 8000);
+    apply_change("REMOVE", lost);
+    (void)sim_run_for(sim, 3000);
+    (void)snprintf(text, sizeof(text), "node %u, which a quorum needs",
+                   ordered_number(&world, 3));
+    for (uint32_t node = 0; node < 4; node++)
+        named += strstr(sim_call(sim, node, "KULA.JOBS"), text) != NULL;
+    cr_assert(eq(u32, named, 1));
+    sim_free(sim);
 }
 
 static int

@@ -1,4 +1,7 @@
-/* The reads are a circular buffer, in the order of their commands. */
+/* The reads are a circular buffer, in the order of their commands. A
+ * KULA.RESOLVE has an entry too, which hides the key's earlier ones. It
+ * inherits their stamps, and keeps them if it fails, so that a retry is checked
+ * too. */
 #include "redis/command/seen_siblings.h"
 
 #include "base/hash.h"
@@ -15,6 +18,7 @@ struct sibling_read {
     int64_t stamps[SIBLINGS_MAX];
     uint32_t stamp_count;
     enum read_state state;
+    bool is_inherited; /* by a KULA.RESOLVE */
 };
 
 struct seen_siblings {
@@ -23,12 +27,6 @@ struct seen_siblings {
     uint32_t room;
     struct sibling_read reads[];
 };
-
-static bool
-is_read(const struct cmd_spec *spec)
-{
-    return spec != NULL && spec->uses_siblings && !(spec->flags & CMD_WRITE);
-}
 
 /* The store's hash seed can change while a node joins, so it is not used. */
 static uint64_t
@@ -75,12 +73,14 @@ take_line(struct bytes *text)
     return line;
 }
 
-/* The reply is an array of [stamp, value], unless it is QUEUED or an error. */
+/* A read's reply is an array of [stamp, value], QUEUED or an error. */
 static void
 take_reply(struct sibling_read *read, struct bytes reply)
 {
     read->state = READ_UNUSABLE;
-    if (reply.size == 0 || reply.data[0] != '*') return;
+    if (reply.size == 0) return;
+    if (read->is_inherited && reply.data[0] == '-') read->state = READ_ANSWERED;
+    if (reply.data[0] != '*') return;
     (void)take_line(&reply);
     while (reply.size > 0 && read->stamp_count < SIBLINGS_MAX) {
         (void)take_line(&reply); /* of the pair */
@@ -99,7 +99,7 @@ seen_siblings_note_reply(struct client *client, const struct cmd_spec *spec,
 {
     struct seen_siblings *seen = client->seen_siblings;
 
-    if (!is_read(spec)) return;
+    if (spec == NULL || !spec->uses_siblings) return;
     while (seen->answered < seen->count) {
         uint64_t number = seen->answered++;
 
@@ -110,11 +110,10 @@ seen_siblings_note_reply(struct client *client, const struct cmd_spec *spec,
 }
 
 static void
-run_read(struct cmd_call *call, bool has_key)
+run_with_entry(struct cmd_call *call, bool has_key, struct sibling_read *read)
 {
     const struct buf *out = &call->reply->out;
     size_t start = out->used;
-    struct sibling_read *read = add_read(call->client, hash_of_key(call));
 
     cmd_run(call, has_key);
     if (call->result == CMD_FETCHING) {
@@ -143,13 +142,17 @@ find_read(const struct cmd_call *call)
 }
 
 static void
-run_resolve(struct cmd_call *call, bool has_key, struct sibling_read *read)
+run_resolve(struct cmd_call *call, bool has_key, struct sibling_read earlier)
 {
+    struct sibling_read *read = add_read(call->client, earlier.key_hash);
     const struct bytes *given = call->args;
     struct bytes args[4 + SIBLINGS_MAX] = {given[0], given[1], given[2],
                                            BYTES_LIT("SEEN")};
     char texts[SIBLINGS_MAX][24];
 
+    *read = earlier;
+    read->state = READ_AWAITED;
+    read->is_inherited = true;
     for (uint32_t i = 0; i < read->stamp_count; i++) {
         (void)snprintf(texts[i], sizeof(texts[i]), "%lld",
                        (long long)read->stamps[i]);
@@ -157,25 +160,24 @@ run_resolve(struct cmd_call *call, bool has_key, struct sibling_read *read)
     }
     call->args = args;
     call->arg_count = 4 + read->stamp_count;
-    cmd_run(call, has_key);
+    run_with_entry(call, has_key, read);
     call->args = given;
     call->arg_count = 3;
-    /* A pooled connection must not refuse the key's next user for ever. */
-    if (call->result != CMD_FETCHING) read->state = READ_UNUSABLE;
 }
 
 void
 seen_siblings_run(struct cmd_call *call, bool has_key)
 {
-    struct sibling_read *read;
+    const struct sibling_read *earlier;
 
-    if (is_read(call->spec) && call->arg_count == 2) {
-        run_read(call, has_key);
-    } else if (!is_read(call->spec) && call->arg_count == 3 &&
-               cmd_has_level(call->env->shared, FEATURE_LEVEL_11) &&
-               (read = find_read(call)) != NULL) {
-        run_resolve(call, has_key, read);
-    } else {
+    if (call->arg_count < 2) {
         cmd_run(call, has_key);
+    } else if ((call->spec->flags & CMD_WRITE) && call->arg_count == 3 &&
+               cmd_has_level(call->env->shared, FEATURE_LEVEL_11) &&
+               (earlier = find_read(call)) != NULL) {
+        run_resolve(call, has_key, *earlier);
+    } else {
+        run_with_entry(call, has_key,
+                       add_read(call->client, hash_of_key(call)));
     }
 }

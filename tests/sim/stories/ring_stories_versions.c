@@ -163,10 +163,10 @@ CASE(ring_versions, resolve_knows_each_key_of_a_pipeline_at_any_node)
             (void)snprintf(line, sizeof(line), "SET k%u later", k);
             if (k % 3 == 0) SAYS(sim, (node + 1) % NODES, line, "+OK\r\n");
             (void)snprintf(line, sizeof(line), "KULA.RESOLVE k%u merged", k);
+            /* A retry is refused too, and a success uses up the read. */
+            cr_expect(first_byte(sim, node, line) == (k % 3 == 0 ? '-' : '+'));
             cr_expect(first_byte(sim, node, line) == (k % 3 == 0 ? '-' : '+'),
                       "node %u, k%u", node, k);
-            /* A read serves one attempt. */
-            cr_expect(first_byte(sim, node, line) == '+');
         }
     }
     sim_free(sim);

@@ -146,6 +146,18 @@ is_over(struct coord *coord, const struct hold *hold, bool is_new)
 
 /* ---- The primary, or a relay ---- */
 
+/* The op does not show its rule: a safe write has been given scope all. */
+static bool
+has_local_rule(const struct coord *coord)
+{
+    const struct prefixes *prefixes = coord->env->shared->prefixes;
+
+    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++) {
+        if (prefixes->rules[i].quorum.scope == SCOPE_LOCAL) return true;
+    }
+    return false;
+}
+
 /* Only a numbered request can take this status. After a relay, the asker is not
  * the client's node. */
 bool
@@ -161,6 +173,8 @@ held_write_add_position(const struct coord *coord, struct op *op)
         ring_view_dc(view, asker) == ring_view_dc(view, view->self) &&
         !(op->asker.hops > 1 && op->touched_count > 0 &&
           set_scope_spans_wan(coord, op->touched->slot)))
+        return false;
+    if (!held_write_has_scope(coord, op) && !has_local_rule(coord))
         return false;
     replies_add_position(
         &op->reply, (struct position){op->set.tenure, op->set.ticket.index});

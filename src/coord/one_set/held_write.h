@@ -22,14 +22,20 @@
 #include "coord/op.h"
 #include "coord/state.h"
 
-/* A quick test for an op that answers a peer: return true if it has a write
- * that scope local may hide from later reads. */
+static inline bool
+held_write_has_scope(const struct coord *coord, const struct op *op)
+{
+    return op->set.is_written || op->set.scope.group_count != 0 ||
+           op->own.scope == SCOPE_LOCAL || coord->view->scope == SCOPE_LOCAL;
+}
+
+/* A quick test for an op that answers a peer: return false unless it has a
+ * write that scope local may hide from later reads. */
 static inline bool
 held_write_may_apply(const struct coord *coord, const struct op *op)
 {
-    return op->set.has_committed &&
-           (op->set.is_written || op->set.scope.group_count != 0 ||
-            op->own.scope == SCOPE_LOCAL || coord->view->scope == SCOPE_LOCAL);
+    return op->set.has_committed && (held_write_has_scope(coord, op) ||
+                                     coord->env->shared->prefixes != NULL);
 }
 
 /* Append the position of such a write to its reply and return true, if its

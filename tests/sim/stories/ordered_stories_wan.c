@@ -282,6 +282,31 @@ CASE(wan, a_lock_covers_the_keys_with_its_tag)
     sim_free(sim);
 }
 
+/* A safe write waits for a majority, whatever the scope of its key. The feeder
+ * completes that, long before its neighbours have the entry. */
+CASE(wan, a_safe_write_is_seen_under_the_scope_of_a_prefix)
+{
+    struct sim *sim = start_sites(6, 0);
+
+    SAYS(sim, 0, "KULA.PREFIX SET k R 1 SCOPE local CONDITIONAL-WRITES safe",
+         OK);
+    SAYS(sim, 0, "CONFIG SET scope all", OK);
+    for (uint32_t from = 1; from < world.nodes; from += 2) {
+        for (uint32_t to = 1; to < world.nodes; to += 2)
+            sim_slow(sim, from, to, 2 * (int64_t)WAN_MS);
+    }
+    (void)sim_run_for(sim, 3000);
+    for (uint32_t node = 1; node < world.nodes; node += 2) {
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "SET k%u 1 NX", node);
+        (void)timed(node, line, OK);
+        (void)snprintf(line, sizeof(line), "GET k%u", node);
+        STAYS(node, line, "$1\r\n1");
+    }
+    sim_free(sim);
+}
+
 /* The links of dc2's owners get slower in steps, and so stay alive. */
 CASE(wan, a_late_copy_delays_one_reply_and_fails_none)
 {

@@ -42,8 +42,11 @@ NORETURN void base_assert_failed(const char *file, int line,
             base_assert_failed(__FILE__, __LINE__, #condition);                \
     } while (0)
 
-/* For checks that cost more than O(1); on with --enable-checked. Otherwise the
- * condition is dead code. In sizeof, clang would warn of unneeded functions. */
+/* For checks that cost more than O(1), or that must not abort a user's node if
+ * they are wrong. The server has them only with --enable-checked. Test programs
+ * always do, but one in a header is on only in C files that have one of their
+ * own (Makefile.am). Otherwise the condition is dead code. In sizeof, clang
+ * would warn of unneeded functions. */
 #ifdef KULA_CHECKED
 #define ASSERT_SLOW(condition) ASSERT(condition)
 #else

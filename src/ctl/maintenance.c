@@ -2,6 +2,7 @@
  * The verbs for maintenance: primaries, safe-to-stop and upgrade.
  */
 #include "base/feature_level.h"
+#include "cluster/diagnosis/verdict.h"
 #include "ctl/gather.h"
 #include "ctl/upgrade_prepare.h"
 #include "ctl/wait.h"
@@ -87,10 +88,9 @@ primaries_run(struct ctl *ctl)
 }
 
 static int
-print_safety(const struct ctl *ctl, const struct gathered *node)
+print_verdict(const struct ctl *ctl, const struct gathered *node, bool is_safe,
+              const redisReply *reasons)
 {
-    const redisReply *reasons = value_find(node->answer, "reasons");
-    bool is_safe = value_bool(node->answer, "safe");
     struct buf out = {0};
     struct json json;
 
@@ -115,6 +115,13 @@ print_safety(const struct ctl *ctl, const struct gathered *node)
     ctl_print(&out);
     if (is_safe) return CTL_OK;
     return ctl->wait_ms >= 0 ? CTL_TIMED_OUT : CTL_NEGATIVE;
+}
+
+static int
+print_safety(const struct ctl *ctl, const struct gathered *node)
+{
+    return print_verdict(ctl, node, value_bool(node->answer, "safe"),
+                         value_find(node->answer, "reasons"));
 }
 
 static bool
@@ -166,8 +173,53 @@ has_bad_files(const struct ctl *ctl, struct gathered *node)
     return node->answer != NULL && !value_bool(node->answer, "safe");
 }
 
+/* A node that serves only TLS shows the expiry by failing the handshake. */
+static bool
+has_expired_certificate(const struct ctl *ctl, struct gathered *node)
+{
+    gather_ask(node, ctl, 2, (const char *[]){"INFO", "tls"});
+    if (node->answer == NULL) return verdict_is_expiry(node->error);
+    return value_info_int(node->answer, "tls_cert_expires_in_seconds") < 0;
+}
+
+/* Open links outlive a certificate, so the node cannot tell that its peers
+ * would fail new ones. Print the verdict, and return true, if some would. */
+static bool
+refuse_for_peers(const struct ctl *ctl, struct gather *gather,
+                 struct gathered *node)
+{
+    redisReply reason = {.type = REDIS_REPLY_STRING}, *first = &reason;
+    redisReply reasons = {
+        .type = REDIS_REPLY_ARRAY, .elements = 1, .element = &first};
+    struct buf text = {0};
+
+    gather_ask(node, ctl, 2, (const char *[]){"INFO", "tls"});
+    if (value_info_int(node->answer, "bus_links_tls") == 0) return false;
+    for (uint32_t i = 0; i < gather->count; i++) {
+        struct gathered *peer = &gather->nodes[i];
+
+        if (peer == node ||
+            !(peer->is_first || value_bool(peer->row, "reachable")) ||
+            !has_expired_certificate(ctl, peer))
+            continue;
+        buf_must_printf(&text, "%s node %lld (%s)",
+                        text.used > 0 ? "," : "it could not link again with",
+                        (long long)peer->number, peer->address);
+    }
+    if (text.used == 0) return false;
+    buf_must_printf(&text, ": a TLS certificate or its CA has expired there. "
+                           "Replace the files, and send those servers SIGHUP");
+    reason.len = text.used;
+    buf_must_add(&text, "", 1);
+    reason.str = text.data;
+    (void)print_verdict(ctl, node, false, &reasons);
+    buf_deinit(&text);
+    return true;
+}
+
 static int
-check_safety(const struct ctl *ctl, struct gathered *node)
+check_safety(const struct ctl *ctl, struct gather *gather,
+             struct gathered *node)
 {
     int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
     /* A round that is pending at the deadline is given time to end. */
@@ -181,6 +233,7 @@ check_safety(const struct ctl *ctl, struct gathered *node)
         (void)print_safety(ctl, node);
         return CTL_NEGATIVE;
     }
+    if (refuse_for_peers(ctl, gather, node)) return CTL_NEGATIVE;
     do {
         const redisReply *reasons;
 
@@ -210,7 +263,7 @@ safe_to_stop_run(struct ctl *ctl)
                            ctl->word_count > 0 ? ctl->words[0] : NULL);
         code = node == NULL      ? CTL_USAGE
                : ctl->is_release ? release_permit(ctl, node)
-                                 : check_safety(ctl, node);
+                                 : check_safety(ctl, &gather, node);
     } else {
         code = ctl_fail(ctl, gather.code, "%s", gather.error);
     }

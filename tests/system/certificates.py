@@ -1,5 +1,6 @@
 """Make test certificates with the openssl command."""
 
+import datetime
 import ssl
 from collections import namedtuple
 
@@ -41,6 +42,23 @@ class Authority:
                 "-CAkey", self.key, "-copy_extensions", "copy",
                 "-days", days, "-out", cert)
         return Identity(cert, key)
+
+    def issue_brief(self, name, seconds):
+        """Issue a certificate that expires in a few seconds."""
+        identity = self.issue(name)
+        index, config = self.dir / f"{name}.index", self.dir / f"{name}.cnf"
+        index.write_text("")
+        config.write_text(
+            f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\n"
+            f"new_certs_dir={self.dir}\nrand_serial=yes\ndefault_md=sha256\n"
+            "copy_extensions=copy\npolicy=any\n[any]\ncommonName=supplied\n")
+        end = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(
+            seconds=seconds)
+        openssl("ca", "-batch", "-config", config,
+                "-cert", self.cert, "-keyfile", self.key,
+                "-enddate", end.strftime("%y%m%d%H%M%SZ"),
+                "-in", self.dir / f"{name}.csr", "-out", identity.cert)
+        return identity
 
     def server_options(self, identity=None):
         cert, key = identity or self.node

@@ -1,6 +1,5 @@
 """Make the usual mistakes of a first day. Status and the log must name them."""
 
-import datetime
 import json
 import os
 import socket
@@ -8,7 +7,6 @@ import socket
 import pytest
 import redis
 
-from certificates import openssl
 from harness import SERVER, run, wait_for
 from ports import free_port
 
@@ -251,19 +249,8 @@ def test_bus_tls_differs(make_ring, authority, stranger, is_foreign):
 
 
 @full
-def test_certificate_expires_in_service(make_node, authority, tmp_path):
-    identity = authority.issue("brief")
-    end = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(
-        seconds=10)
-    (tmp_path / "index").touch()
-    (tmp_path / "ca.cnf").write_text(
-        f"[ca]\ndefault_ca=own\n[own]\ndatabase={tmp_path}/index\n"
-        f"new_certs_dir={tmp_path}\nrand_serial=yes\ndefault_md=sha256\n"
-        "policy=any\n[any]\ncommonName=supplied\n")
-    openssl("ca", "-batch", "-config", tmp_path / "ca.cnf",
-            "-cert", authority.cert, "-keyfile", authority.key,
-            "-enddate", end.strftime("%y%m%d%H%M%SZ"),
-            "-in", authority.dir / "brief.csr", "-out", identity.cert)
+def test_certificate_expires_in_service(make_node, authority):
+    identity = authority.issue_brief("brief", seconds=10)
     node = make_node("--tls-port", free_port(),
                      *authority.server_options(identity)).start()
     reports(node, "has expired")

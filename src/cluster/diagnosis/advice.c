@@ -136,18 +136,23 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
     buf_deinit(&line);
 }
 
-typedef bool node_test(const struct verdict_node *node);
+typedef bool node_test(const struct verdict_input *input,
+                       const struct verdict_node *node);
 
 static bool
-is_running_unheard(const struct verdict_node *node)
+is_running_unheard(const struct verdict_input *input,
+                   const struct verdict_node *node)
 {
+    (void)input;
     return node->answer.value != NULL && datum_int(node->row, "number") != 0 &&
            !datum_is(node->row, "health", "up") && !verdict_is_loading(node);
 }
 
 static bool
-is_loading_unheard(const struct verdict_node *node)
+is_loading_unheard(const struct verdict_input *input,
+                   const struct verdict_node *node)
 {
+    (void)input;
     return verdict_is_loading(node) && !datum_bool(node->row, "loading");
 }
 
@@ -159,7 +164,7 @@ put_about(const struct verdict_input *input, const struct advice_sink *sink,
     struct buf line = {0};
 
     for (uint32_t i = 0; i < input->count; i++) {
-        if (test(&input->nodes[i]))
+        if (test(input, &input->nodes[i]))
             buf_must_printf(&line, "%s%s", line.used > 0 ? ", " : before,
                             verdict_label(input, input->nodes[i].row).text);
     }
@@ -180,7 +185,11 @@ put_fix(const struct verdict_input *input, const struct advice_sink *sink)
                        BYTES_LIT("A loading node does not know the ring's "
                                  "state. Wait, or ask a node that has loaded."),
                        "", NULL);
-    } else if (!put_about(input, sink, is_running_unheard,
+    } else if (!put_about(input, sink, verdict_is_cut_off_by_tls,
+                          "Running, but cut off by TLS: ",
+                          ". Correct the certificates or tls-cluster, and send "
+                          "those servers SIGHUP.") &&
+               !put_about(input, sink, is_running_unheard,
                           "Running, but not heard by the node that was asked: ",
                           ". Wait if a node is starting; otherwise restore the "
                           "network between the bus ports.") &&

@@ -253,7 +253,8 @@ put_cause(const struct verdict_input *input, struct headline *headline)
     struct group silent = {0};
 
     for (uint32_t i = 0; i < input->count; i++)
-        if (verdict_is_silent(&input->nodes[i]))
+        if (verdict_is_silent(&input->nodes[i]) &&
+            !verdict_is_expiry(input->nodes[i].error))
             group_add(&silent, &input->nodes[i]);
     if (silent.count > 1) {
         put_group(&silent, &headline->text);

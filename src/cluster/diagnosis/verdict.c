@@ -64,6 +64,48 @@ verdict_is_silent(const struct verdict_node *node)
 }
 
 bool
+verdict_is_expiry(const char *error)
+{
+    return error != NULL && strstr(error, "certificate has expired") != NULL;
+}
+
+static bool
+has_finding(struct datum answer, const char *part)
+{
+    struct datum findings = datum_find(answer, "findings");
+
+    for (size_t i = 0; i < datum_count(findings); i++) {
+        if (strstr(datum_text(datum_at(findings, i), "text"), part) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Return true if the node that gave this answer fails at TLS with that row. */
+static bool
+fails_tls_with(struct datum answer, struct datum row)
+{
+    const char *host = datum_text(row, "host");
+    struct verdict_text part;
+
+    (void)snprintf(part.text, sizeof(part.text),
+                   strchr(host, ':') != NULL ? " at [%s]:%lld: TLS fails"
+                                             : " at %s:%lld: TLS fails",
+                   host, (long long)datum_int(row, "bus_port"));
+    return has_finding(answer, part.text);
+}
+
+bool
+verdict_is_cut_off_by_tls(const struct verdict_input *input,
+                          const struct verdict_node *node)
+{
+    if (datum_bool(node->row, "self") || datum_bool(node->row, "reachable"))
+        return false;
+    return (!node->is_heard && verdict_is_expiry(node->error)) ||
+           fails_tls_with(input->status, node->row);
+}
+
+bool
 verdict_is_blind(const struct verdict_input *input)
 {
     return datum_bool(input->status, "loading") &&
@@ -167,6 +209,13 @@ check_state(struct judge *judge, const struct verdict_node *node)
         problem(judge,
                 "%s runs, but its TLS certificate does not cover that "
                 "host. Reissue it with the host, and send the server SIGHUP",
+                PLACE(node));
+        return;
+    }
+    if (!node->is_heard && verdict_is_expiry(node->error)) {
+        problem(judge,
+                "%s runs, but its TLS certificate has expired. Replace the "
+                "files, and send the server SIGHUP",
                 PLACE(node));
         return;
     }
@@ -277,6 +326,17 @@ check_figures(struct judge *judge, const struct verdict_node *node)
     }
 }
 
+static bool
+is_number_cut_off_by_tls(const struct verdict_input *input, int64_t number)
+{
+    for (uint32_t i = 0; i < input->count; i++) {
+        if (datum_int(input->nodes[i].row, "number") == number)
+            return verdict_is_cut_off_by_tls(input, &input->nodes[i]);
+    }
+    return false;
+}
+
+/* A node that fails at TLS is running, so its removal is not advised. */
 static void
 check_partial(struct judge *judge, const struct verdict_node *node)
 {
@@ -286,7 +346,11 @@ check_partial(struct judge *judge, const struct verdict_node *node)
     size_t i;
 
     for (i = 0; slots > 0 && i < datum_count(rows); i++) {
-        if (!datum_is(datum_at(rows, i), "health", "down")) continue;
+        if (!datum_is(datum_at(rows, i), "health", "down") ||
+            fails_tls_with(node->answer, datum_at(rows, i)) ||
+            is_number_cut_off_by_tls(judge->input,
+                                     datum_int(datum_at(rows, i), "number")))
+            continue;
         buf_must_printf(&down, "%s%s", down.used > 0 ? ", " : "",
                         verdict_label(judge->input, datum_at(rows, i)).text);
         buf_must_printf(&numbers, " %lld",

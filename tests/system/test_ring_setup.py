@@ -104,7 +104,7 @@ def test_join_keeps_the_hosts_own_files(ring, tmp_path):
     (etc / "kula.conf").write_text(f"include {etc}/seeds.conf\n")
     (etc / "seeds.conf").write_text("ring-seeds 127.0.3.9:16379\n")
     (etc / "kula.conf.old").write_text("earlier")
-    assert "--force" in join(text, code=8)
+    assert re.search("--force.*empty its data directory", join(text, code=8))
     assert json.loads(join(text, "zone-a --force --json"))["first"]
     assert (etc / "kula.conf.old").read_text() == "earlier"
     assert "include" in (etc / "kula.conf.old2").read_text()
@@ -120,7 +120,8 @@ def test_join_keeps_the_hosts_own_files(ring, tmp_path):
 
     before = contents(etc)
     saved_on_windows = "\ufeff" + text.replace("\n", " \r\n")
-    assert "Only a first join sets rack" in join(saved_on_windows, "zone-b")
+    said = join(saved_on_windows, "zone-b")
+    assert "Only a first join sets rack" in said and "SIGHUP" not in said
     assert contents(etc) == {**before, "ring": saved_on_windows.encode()}
 
 
@@ -154,7 +155,8 @@ def test_join_refuses_a_wrong_file_and_shows_no_secret(ring, tmp_path):
         for secret in *key, value(ring, "requirepass"):
             assert secret not in said
         assert contents(tmp_path / "etc") == before
-    join(other, "--force")
+    assert "data directory" not in join(text, "--force")
+    assert "empty its data directory" in join(other, "--force")
 
 
 def test_rekey_adds_passwords_and_finish_drops_the_old(ring):

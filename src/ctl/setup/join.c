@@ -23,6 +23,10 @@
 
 enum { PATH_ROOM = PATH_MAX + 32 };
 
+#define MOVE_ADVICE                                                            \
+    "To move this host to another ring, first stop its node and empty its "    \
+    "data directory"
+
 struct join {
     const struct ctl *ctl;
     struct ring_copy ring;
@@ -31,6 +35,7 @@ struct join {
     struct buf config;     /* the host's kula.conf */
     struct settings *host; /* what it set before this run */
     bool is_first;         /* it has no ring-file line yet */
+    bool is_other_ring;    /* the installed ring file may be another ring's */
     const char *zone;      /* NULL: not given */
     char address[CTL_HOST_MAX];
     struct outcome outcome;
@@ -102,17 +107,22 @@ open_host(struct join *join)
 
 /* A wrong file would cut this node off at its next reload. */
 static int
-check_same_ring(const struct join *join)
+check_same_ring(struct join *join)
 {
     struct ring_copy installed = {0};
     const char *problem = NULL;
     char path[PATH_ROOM];
 
-    if (join->is_first && !settings_is_default(join->host, SETTING_RING_SEEDS))
-        return ctl_fail(join->ctl, CTL_REFUSED,
-                        "%s has ring-seeds, so this host already belongs to a "
-                        "ring. To set that file aside, add --force",
-                        path_of(join, HOST_FILE, path));
+    if (join->is_first &&
+        !settings_is_default(join->host, SETTING_RING_SEEDS)) {
+        join->is_other_ring = true;
+        if (join->ctl->is_forced) return CTL_OK;
+        return ctl_fail(
+            join->ctl, CTL_REFUSED,
+            "%s has ring-seeds, so this host already belongs to a "
+            "ring. To set that file aside, add --force. " MOVE_ADVICE,
+            path_of(join, HOST_FILE, path));
+    }
     if (!folder_has(&join->folder, RING_FILE)) return CTL_OK;
     if (ring_copy_read(&installed, NULL, path_of(join, RING_FILE, path)) !=
         CTL_OK) {
@@ -122,11 +132,10 @@ check_same_ring(const struct join *join)
                   "ring's, or is older, or this host has missed a rekey";
     }
     ring_copy_deinit(&installed);
-    if (problem == NULL) return CTL_OK;
+    join->is_other_ring = problem != NULL;
+    if (problem == NULL || join->ctl->is_forced) return CTL_OK;
     return ctl_fail(join->ctl, CTL_REFUSED,
-                    "%s %s. To replace it anyway, add --force. To move this "
-                    "host to another ring, first stop its node and empty its "
-                    "data directory",
+                    "%s %s. To replace it anyway, add --force. " MOVE_ADVICE,
                     path, problem);
 }
 
@@ -199,12 +208,17 @@ check_with_server(const struct join *join)
     return code;
 }
 
+static bool
+is_ignored(const struct join *join, enum setting id, const char *wanted)
+{
+    return !join->is_first && wanted != NULL &&
+           !settings_text_is(join->host, id, bytes_str(wanted));
+}
+
 static void
 warn_if_ignored(struct join *join, enum setting id, const char *wanted)
 {
-    if (join->is_first || wanted == NULL ||
-        settings_text_is(join->host, id, bytes_str(wanted)))
-        return;
+    if (!is_ignored(join, id, wanted)) return;
     buf_must_printf(&join->outcome.warnings,
                     "Only a first join sets %s. To make it %s, edit "
                     "%s/kula.conf and restart the node.\n",
@@ -217,6 +231,9 @@ add_warnings(struct join *join)
     struct bytes address = bytes_str(join->address);
     struct stat folder;
 
+    if (join->is_other_ring)
+        buf_must_printf(&join->outcome.warnings, MOVE_ADVICE
+                        ". With its old data, it cannot join that ring.\n");
     warn_if_ignored(join, SETTING_RACK, join->zone);
     warn_if_ignored(join, SETTING_ANNOUNCE_ADDRESS, join->ctl->address);
     if (address.size > 0 && !authority_permits(join->ring.authority, address))
@@ -251,6 +268,10 @@ describe(struct join *join)
         buf_must_printf(&outcome->steps,
                         "systemctl enable --now kula-server, or restart it if "
                         "it runs\n");
+    } else if (is_ignored(join, SETTING_RACK, join->zone) ||
+               is_ignored(join, SETTING_ANNOUNCE_ADDRESS, join->ctl->address)) {
+        buf_must_printf(&outcome->steps,
+                        "Edit kula.conf, and restart the node.\n");
     } else if (is_service) {
         buf_must_printf(&outcome->steps, "systemctl reload kula-server\n");
     } else if (join->is_first) {
@@ -275,7 +296,7 @@ install(struct join *join)
         return ctl_fail(ctl, CTL_USAGE,
                         "this host has not joined yet, so name its zone, as in "
                         "'kula-ctl join zone-a'");
-    if (!ctl->is_forced) code = check_same_ring(join);
+    code = check_same_ring(join);
     if (code == CTL_OK) code = choose_address(join);
     if (code == CTL_OK)
         code =

@@ -41,6 +41,17 @@ def test_a_new_name_is_a_note_and_moves_nothing(start_ring):
 
 
 @pytest.mark.full
+def test_a_shared_rack_is_never_called_harmless(make_ring):
+    ring = make_ring(3)
+    for node, rack in zip(ring, "abc"):
+        node.options += ["--rack", rack]
+    ring.start()
+    restart_with(ring[1], "--rack", "a")
+    wait_for(lambda: "hold copies of the same keys" in ring[1].log())
+    assert "no second copy" not in ring[1].log()
+
+
+@pytest.mark.full
 def test_rebalance_separates_copies_that_share_a_rack(start_ring):
     ring = start_ring(6, "--io-threads", 1)
     numbers = {pairs(row)["id"]: pairs(row)["number"]

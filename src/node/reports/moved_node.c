@@ -14,7 +14,7 @@ describe_sharing(const struct ring *ring, uint32_t self, struct buf *text)
     bool shares[RING_NUMBERS] = {false};
     struct member_view view;
 
-    if (map == NULL || !members_by_number(ring_members(ring), self, &view) ||
+    if (!members_by_number(ring_members(ring), self, &view) ||
         !racks_find_sharing(ring_members(ring), map, self, shares))
         return;
     for (uint32_t number = 1; number < RING_NUMBERS; number++) {
@@ -40,6 +40,8 @@ find_edit(const struct ring *ring, struct buf *sharing)
 
     if (edit != RACKS_OTHER_RACK) return edit;
     if (!member->is_active) return RACKS_SAME; /* its promotion adopts it */
+    /* A node that is starting cannot tell yet where its copies are. */
+    if (ring_view_map(ring_view(ring)) == NULL) return RACKS_SAME;
     describe_sharing(ring, self, sharing);
     return edit;
 }

@@ -158,6 +158,25 @@ def test_the_status_names_the_verb(make_ring, tmp_path):
 
 
 @pytest.mark.full
+def test_lines_that_count_only_at_a_join(make_ring, tmp_path):
+    ring = make_ring(3)
+    path = use_file(ring[0], tmp_path, "")
+    ring.start()
+    for text in "replicas 2\n", "timeout 9\n":
+        path.write_text(text)
+        reload(ring[0])
+    wait_for(lambda: len(events(ring[0])) == 2)
+    assert sorted(text.split("files: ")[1] for text in events(ring[0])) == \
+        ["changed timeout", "not applied: replicas"]
+
+    # This is also the state of a spare that has replaced a node.
+    path.write_text("ring-role spare\n")
+    reload(ring[0])
+    wait_for(lambda: "is no spare" in lines(ring[0], "notes"))
+    assert "retire" not in lines(ring[0], "notes")
+
+
+@pytest.mark.full
 def test_the_guides_ring_has_no_such_line(tmp_path):
     with production_ring(tmp_path) as ring:
         ring.start()

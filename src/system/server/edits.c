@@ -366,7 +366,8 @@ list_names(const struct edits *edits, bool is_done, struct buf *out)
         if (is_done ? !edit->is_done
                     : edit->is_done || !edit->is_new ||
                           (edit->state == LINE_APPLIED &&
-                           !join_lines_cover(edits->node, id)))
+                           !join_lines_differ(edits->node, id,
+                                              &edits->lines->values[id])))
             continue;
         buf_must_printf(out, "%s%s%s", gap, lead, settings_name(id));
         gap = ", ";

@@ -109,12 +109,20 @@ check_role(const struct check *check)
     char command[64];
 
     if (is_spare == bytes_equal(check->value, BYTES_LIT("spare"))) return;
-    (void)snprintf(command, sizeof(command), "kula-ctl %s %u",
-                   is_spare ? "promote" : "retire", check->self.number);
+    if (!is_spare) {
+        finding_note(check->sink, "",
+                     "Node %u is no spare, despite its configured ring-role. "
+                     "If it was promoted or has replaced a node, delete that "
+                     "line.",
+                     check->self.number);
+        return;
+    }
+    (void)snprintf(command, sizeof(command), "kula-ctl promote %u",
+                   check->self.number);
     finding_note(check->sink, command,
-                 "Node %u is %s spare, despite its configured ring-role. "
+                 "Node %u is a spare, despite its configured ring-role. "
                  "Correct the file, or change the ring:",
-                 check->self.number, is_spare ? "a" : "no");
+                 check->self.number);
 }
 
 static const struct {
@@ -134,23 +142,51 @@ join_lines_cover(const struct node *node, enum setting id)
     return false;
 }
 
-void
-join_lines_report(struct node *node,
-                  const struct file_value files[SETTING_COUNT],
-                  const struct diagnosis_sink *sink)
+static void
+check_line(struct node *node, enum setting id, const struct file_value *line,
+           const struct diagnosis_sink *sink)
 {
     struct ring *ring = node_ring(node);
-    struct check check = {.ring = ring, .sink = sink};
+    struct check check = {
+        .ring = ring, .value = buf_bytes(&line->text), .sink = sink};
     bool is_member;
 
-    if (ring == NULL || atomic_load(&node_shared(node)->is_loading)) return;
+    if (ring == NULL || !line->is_named ||
+        atomic_load(&node_shared(node)->is_loading))
+        return;
     lock_take(ring_lock(ring));
     is_member =
         members_by_number(ring_members(ring),
                           members_self_number(ring_members(ring)), &check.self);
     for (size_t i = 0; is_member && i < ARRAY_LEN(checks); i++) {
-        check.value = buf_bytes(&files[checks[i].id].text);
-        if (files[checks[i].id].is_named) checks[i].run(&check);
+        if (checks[i].id == id) checks[i].run(&check);
     }
     lock_drop(ring_lock(ring));
+}
+
+static void
+note_difference(void *self, const struct finding *finding)
+{
+    (void)finding;
+    *(bool *)self = true;
+}
+
+bool
+join_lines_differ(struct node *node, enum setting id,
+                  const struct file_value *line)
+{
+    bool differs = false;
+
+    check_line(node, id, line,
+               &(struct diagnosis_sink){note_difference, &differs});
+    return differs;
+}
+
+void
+join_lines_report(struct node *node,
+                  const struct file_value files[SETTING_COUNT],
+                  const struct diagnosis_sink *sink)
+{
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++)
+        check_line(node, checks[i].id, &files[checks[i].id], sink);
 }

@@ -9,6 +9,9 @@
 
 /* Return true if the report covers this directive, so a restart is no help. */
 bool join_lines_cover(const struct node *node, enum setting id);
+/* Return true if the report would name this line. Takes the ring lock. */
+bool join_lines_differ(struct node *node, enum setting id,
+                       const struct file_value *line);
 /* On worker 0. Takes the ring lock. */
 void join_lines_report(struct node *node,
                        const struct file_value files[SETTING_COUNT],

@@ -1,8 +1,11 @@
 /* Each owner frees expired hash fields by itself, and none of them returns. */
+#include "cluster/replication/hints/hints.h"
 #include "collections.h"
 #include "storage/store/collections/collection_changes.h"
 #include "storage/store/collections/collection_merge.h"
+#include "storage/store/merge/provisional.h"
 #include "storage/store/overwrite.h"
+#include "storage/store/shed.h"
 #include "storage/store/state.h"
 #include "storage/store/write_context.h"
 #include "storage/types/overlay.h"
@@ -294,4 +297,50 @@ CASE(field_expiry, a_tombstone_and_an_emptied_hash_do_not_swap)
     buf_deinit(&from_b);
     store_free(a);
     store_free(b);
+}
+
+static bool
+needs_no_traces(void *context, uint32_t slot)
+{
+    (void)context;
+    (void)slot;
+    return false;
+}
+
+CASE(field_expiry, a_volatile_policy_spares_the_hint_of_a_hash_without_a_ttl)
+{
+    struct store *keys = ring_store(1, 1);
+    struct hint_store hints = {.store = ring_store(1, 1)};
+    const struct hint_eviction eviction = {.needs_traces = needs_no_traces,
+                                           .wall_ms = WALL};
+
+    store_limit(keys, 0, POLICY_VOLATILE_LRU);
+    write_fields(hints.store, 0, 2, DUE, WALL);
+    hints.max_bytes = hint_store_bytes(&hints);
+    cr_expect(!hint_store_make_room(&hints, keys, 1, &eviction));
+    cr_expect(store_count(hints.store, 0) == 1);
+    store_free(hints.store);
+    store_free(keys);
+}
+
+CASE(field_expiry, a_volatile_policy_keeps_a_late_hash_without_a_ttl)
+{
+    struct store *from = ring_store(1, 1), *to = ring_store(1, 2);
+    struct cell cell = {.key = make_key(to, 0, "h")};
+    struct wire_reader reader;
+    struct buf bytes;
+
+    store_limit(to, 0, POLICY_VOLATILE_LRU);
+    write_fields(from, 0, 2, DUE, WALL);
+    bytes = record_bytes_of(from, &cell.key, WALL);
+    reader = wire_reader(buf_bytes(&bytes));
+    cr_assert(record_read(&reader, &cell.record));
+    cell.oldest = cell.record.stamp;
+    shed_load_through(to, 0, store_mint(to, 0, WALL + 10));
+    cr_assert(cell_join_at_primary(to, &cell, STAMP_NEVER, WALL + 10));
+    cr_expect(shed_stats(to).late_evicted == 0);
+    cr_expect(shed_stats(to).late_kept == 1);
+    buf_deinit(&bytes);
+    store_free(from);
+    store_free(to);
 }

@@ -3,6 +3,7 @@
 #include "storage/store/eviction/policy.h"
 #include "storage/store/merge/traces.h"
 #include "storage/store/overwrite.h"
+#include "storage/types/layout.h"
 
 enum { EVICT_ENTRIES = 64, EVICT_STEPS = 1024 };
 
@@ -28,6 +29,14 @@ hint_store_fits(const struct hint_store *hints, size_t bytes)
     return hint_store_bytes(hints) + bytes <= hints->max_bytes;
 }
 
+/* A hash whose fields all expire has an expiry, but no TTL. */
+static bool
+has_ttl(const struct record *record)
+{
+    return record->expire_ms != 0 &&
+           (record->source == NULL || record->source->expire_ms != 0);
+}
+
 /* Evict some hints at the hand. Return true if there were any. */
 static bool
 evict_some(struct hint_store *hints, const struct store *keys,
@@ -46,8 +55,7 @@ evict_some(struct hint_store *hints, const struct store *keys,
     needs_traces = count > 0 && eviction->needs_traces(eviction->context, slot);
     for (uint32_t i = 0; i < count; i++) {
         if (!store_head_of(store, slot, entries[i].hash, 0, &record) ||
-            !policy_may_evict(keys, record.db, record.key,
-                              record.expire_ms != 0))
+            !policy_may_evict(keys, record.db, record.key, has_ttl(&record)))
             continue;
         if (needs_traces && traces_is_needed(entries[i].newest, STAMP_NEVER)) {
             if (entries[i].is_tombstone) continue;

@@ -139,7 +139,25 @@ static bool
 may_evict(const struct store *store, const struct object *object)
 {
     return policy_may_evict(store, object_db(object), object_key(object),
-                            object_expiry_ms(object) != 0);
+                            object_expiry_ms(object) != 0 &&
+                                store_key_expiry_ms(object) != 0);
+}
+
+/* A hash whose fields all expire has an expiry, but no TTL. */
+static bool
+has_ttl(struct store *store, const struct record *record)
+{
+    struct wire_reader reader = wire_reader(record->value);
+    struct collection header;
+    struct summary summary;
+    bool has_one;
+
+    if (record->expire_ms == 0 || record->form != FORM_INDIRECT)
+        return record->expire_ms != 0;
+    has_one = !image_read_header(&reader, &store->pool, &header, &summary) ||
+              header.expire_ms != 0;
+    layout_deinit(&header);
+    return has_one;
 }
 
 /* The tombstone directly follows the key, so that any later write wins. It is
@@ -173,7 +191,7 @@ join_late(struct store *store, const struct cell *cell, struct stamp since,
                                          may_evict(store, own));
 
     if (own == NULL && policy_may_evict(store, key->db, key->name,
-                                        cell->record.expire_ms != 0)) {
+                                        has_ttl(store, &cell->record))) {
         shedding->late_evicted++;
         return true;
     }

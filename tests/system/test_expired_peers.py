@@ -1,5 +1,7 @@
 """Certificates expire while the links that they opened stay up."""
 
+import signal
+
 import pytest
 
 from harness import TIMEOUT, wait_for
@@ -57,3 +59,14 @@ def test_a_node_that_could_not_link_again_must_not_stop(make_ring, authority,
         install(client, authority.node)
     ring.wait_healthy()
     assert ring[2].ctl("safe-to-stop", f"--wait={TIMEOUT}").returncode == 0
+
+
+def test_a_frozen_node_is_not_blamed_on_its_certificate(make_ring, authority):
+    ring = make_ring(3, "--tls-cluster", "yes", *authority.server_options())
+    ring.start()
+    ring[2].process.send_signal(signal.SIGSTOP)
+    try:
+        wait_for(lambda: "TLS fails (the handshake timed out)" in ring[0].log())
+        assert "cut off by TLS" not in ring[0].ctl("status").stdout
+    finally:
+        ring[2].process.send_signal(signal.SIGCONT)

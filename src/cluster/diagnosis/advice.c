@@ -187,8 +187,8 @@ put_fix(const struct verdict_input *input, const struct advice_sink *sink)
                        "", NULL);
     } else if (!put_about(input, sink, verdict_is_cut_off_by_tls,
                           "Running, but cut off by TLS: ",
-                          ". Correct the certificates or tls-cluster, and send "
-                          "those servers SIGHUP.") &&
+                          ". Correct the certificates, and send their servers "
+                          "SIGHUP.") &&
                !put_about(input, sink, is_running_unheard,
                           "Running, but not heard by the node that was asked: ",
                           ". Wait if a node is starting; otherwise restore the "

@@ -69,30 +69,27 @@ verdict_is_expiry(const char *error)
     return error != NULL && strstr(error, "certificate has expired") != NULL;
 }
 
-static bool
-has_finding(struct datum answer, const char *part)
-{
-    struct datum findings = datum_find(answer, "findings");
-
-    for (size_t i = 0; i < datum_count(findings); i++) {
-        if (strstr(datum_text(datum_at(findings, i), "text"), part) != NULL)
-            return true;
-    }
-    return false;
-}
-
-/* Return true if the node that gave this answer fails at TLS with that row. */
+/* Return true if a certificate keeps the node that gave this answer from that
+ * row. A handshake also fails with a node that is frozen or dead. */
 static bool
 fails_tls_with(struct datum answer, struct datum row)
 {
+    struct datum findings = datum_find(answer, "findings");
     const char *host = datum_text(row, "host");
     struct verdict_text part;
 
     (void)snprintf(part.text, sizeof(part.text),
-                   strchr(host, ':') != NULL ? " at [%s]:%lld: TLS fails"
-                                             : " at %s:%lld: TLS fails",
+                   strchr(host, ':') != NULL ? " at [%s]:%lld: TLS fails ("
+                                             : " at %s:%lld: TLS fails (",
                    host, (long long)datum_int(row, "bus_port"));
-    return has_finding(answer, part.text);
+    for (size_t i = 0; i < datum_count(findings); i++) {
+        const char *at =
+            strstr(datum_text(datum_at(findings, i), "text"), part.text);
+        const char *word = at != NULL ? strstr(at, "certificate") : NULL;
+
+        if (word != NULL && word < at + strcspn(at, ")")) return true;
+    }
+    return false;
 }
 
 bool

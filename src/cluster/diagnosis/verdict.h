@@ -54,7 +54,7 @@ bool verdict_is_silent(const struct verdict_node *node);
 /* Return true if this error of a connection is the server's expired
  * certificate. */
 bool verdict_is_expiry(const char *error);
-/* Return true if TLS is known to be why the first node has no link to it. */
+/* Return true if a certificate is why the first node has no link to it. */
 bool verdict_is_cut_off_by_tls(const struct verdict_input *input,
                                const struct verdict_node *node);
 /* member, spare, joining, leaving or retiring */

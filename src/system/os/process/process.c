@@ -104,7 +104,7 @@ own_cgroup(void)
 }
 
 static uint64_t
-resource_limit(int resource)
+resource_limit(unsigned resource)
 {
     struct rlimit limit;
 

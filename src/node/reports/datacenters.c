@@ -15,11 +15,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { UPDATE_MS = 200 };
+enum { UPDATE_MS = 200, TOTALS_MAX = 256 };
 
 struct lag_state {
     _Atomic int64_t ms[RING_NUMBERS]; /* by member number */
     int64_t next_ms;                  /* of the next update */
+
+    /* Under the ring's lock. A total outlasts the members that it includes. */
+    uint64_t counted[RING_NUMBERS]; /* the bytes that are in `totals` */
+    struct {
+        uint64_t dc, bytes;
+    } totals[TOTALS_MAX];
 };
 
 static struct lag_state *
@@ -49,6 +55,35 @@ datacenters_tick(struct worker *worker)
     }
 }
 
+/* Any data centres beyond TOTALS_MAX share the last total. */
+static uint64_t *
+total_of(struct lag_state *state, uint64_t dc)
+{
+    uint32_t i = 0;
+
+    while (i < TOTALS_MAX - 1 && state->totals[i].dc != 0 &&
+           state->totals[i].dc != dc)
+        i++;
+    state->totals[i].dc = dc;
+    return &state->totals[i].bytes;
+}
+
+/* Removed members count too. The ring's lock must be held. */
+static void
+count_sent_bytes(const struct ring *ring)
+{
+    struct lag_state *state = state_of(ring);
+
+    for (uint32_t number = 1; number < RING_NUMBERS; number++) {
+        uint64_t dc = ring_view_dc(ring_view(ring), number), bytes;
+
+        if (dc == 0) continue;
+        bytes = bus_sent_bytes(ring, number);
+        *total_of(state, dc) += bytes - state->counted[number];
+        state->counted[number] = bytes;
+    }
+}
+
 /* ---- reporting ---- */
 
 struct datacenter {
@@ -70,7 +105,6 @@ add_member(const struct ring *ring, const struct member_view *view,
         (ring_view_health(ring_view(ring), view->number) & PEER_REACHABLE) != 0;
     dc->dirty_slots +=
         summary_of_peer(ring_sets(ring), view->number).dirty_slots;
-    dc->sent_bytes += bus_sent_bytes(ring, view->number);
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
 
@@ -93,6 +127,7 @@ collect(struct ring *ring, uint32_t *count)
     *count = 0;
     if (ring == NULL) return NULL;
     lock_take(ring_lock(ring));
+    count_sent_bytes(ring);
     dcs = mem_must_zero((members_count(ring_members(ring)) + 1) * sizeof(*dcs));
     for (i = 0; members_at(ring_members(ring), i, &view); i++) {
         if (view.health == MEMBER_REMOVED || view.number == RING_NOBODY)
@@ -102,6 +137,8 @@ collect(struct ring *ring, uint32_t *count)
         if (k == *count) {
             (void)snprintf(dcs[k].name, sizeof(dcs[k].name), "%s",
                            view.facts->dc);
+            dcs[k].sent_bytes = *total_of(
+                state_of(ring), ring_name_hash(bytes_str(view.facts->dc)));
             ++*count;
         }
         add_member(ring, &view, &dcs[k]);

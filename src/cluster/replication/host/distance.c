@@ -2,7 +2,9 @@
 
 #include "cluster/member/ring_view.h"
 
-enum { FRAMES_PER_ROUND_TRIP = 16, PACE_MAX_MS = 5 };
+#include <stdio.h>
+
+enum { FRAMES_PER_ROUND_TRIP = 16, PACE_MAX_MS = 5, QUIET_MS = 5000 };
 
 /* A node whose data centre is not known yet counts as near. */
 static bool
@@ -14,11 +16,41 @@ is_distant(const struct sets *sets, uint32_t node)
     return dc != own && dc != 0 && own != 0;
 }
 
+/* A node may feed many sets, which all leave it at about the same time. */
+static void
+log_failed_feeder(struct sets *sets, uint16_t node)
+{
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        struct sets_peer *peer = &sets->peers[i];
+        char line[96];
+
+        if (peer->node != node || sets->time.now_ms < peer->quiet_ms) continue;
+        peer->quiet_ms = sets->time.now_ms + QUIET_MS;
+        (void)snprintf(line, sizeof(line),
+                       "replica sets: giving up node %u as a feeder: %s", node,
+                       peer->is_reachable ? "it has stalled"
+                                          : "it is unreachable");
+        sets->config.log(sets->config.log_context, line);
+    }
+}
+
+static void
+report_feeder(struct local_set *local)
+{
+    struct rset_feeder feeder = rset_feeder(local->log);
+
+    if (feeder.failures != local->feeder_failures)
+        log_failed_feeder(local->sets, local->feeder);
+    local->sets->feeder_failures += feeder.failures - local->feeder_failures;
+    local->feeder_failures = feeder.failures;
+    if (feeder.owner != RSET_NO_OWNER)
+        local->feeder = local->set->members[feeder.owner];
+}
+
 void
 distance_update_set(struct local_set *local)
 {
     const struct ring_set *set = local->set;
-    uint64_t failures = rset_feeder(local->log).failures;
     uint32_t members = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++) {
@@ -26,8 +58,17 @@ distance_update_set(struct local_set *local)
             members |= 1U << i;
     }
     rset_note_distant(local->log, members, ring_set_index(set->id));
-    local->sets->feeder_failures += failures - local->feeder_failures;
-    local->feeder_failures = failures;
+    report_feeder(local);
+}
+
+bool
+distance_may_feed(const struct local_set *local)
+{
+    uint32_t primary = rset_info(local->log).primary;
+
+    return primary != RSET_NO_OWNER &&
+           is_distant(local->sets, local->set->members[primary]) &&
+           rset_feeder(local->log).owner == RSET_NO_OWNER;
 }
 
 void

@@ -1,5 +1,6 @@
 #include "cluster/replication/host/scrub.h"
 
+#include "cluster/replication/host/distance.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/read_leases.h"
@@ -93,18 +94,20 @@ drop_unreadable(struct sets *sets, struct store_key key)
     store_unlock(store, key.slot);
 }
 
-/* A wrong digest keeps a repair from ending. Only their headers show which
- * values compaction has lost. */
+/* A wrong digest keeps a repair from ending, also at a feeder. Only their
+ * headers show which values compaction has lost. */
 static bool
 is_suspect(const struct local_set *local)
 {
     struct rset_info info = rset_info(local->log);
     const struct sets *sets = local->sets;
+    bool is_source = info.holds_tenure || distance_may_feed(local);
 
-    for (uint32_t i = 0; info.holds_tenure && i < sets->peer_count; i++) {
+    for (uint32_t i = 0; is_source && i < sets->peer_count; i++) {
         int member = ring_set_member_index(local->set, sets->peers[i].node);
 
         if (member >= 0 && sets->peers[i].is_reachable &&
+            (info.holds_tenure || !sets->peers[i].is_distant) &&
             !rset_follower(local->log, (uint32_t)member).keeps_up)
             return true;
     }

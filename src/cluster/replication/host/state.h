@@ -90,6 +90,7 @@ struct local_set {
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
     uint32_t reported_tick;   /* the last of LOCAL_SET_REPORT */
+    uint16_t feeder;          /* the node that last fed it; 0: none yet */
     uint64_t feeder_failures; /* of `log`, that the node has counted */
     uint64_t calm_mark;       /* see calm.h */
     uint64_t shown_index; /* the latest that other copies showed our readers */
@@ -197,6 +198,7 @@ struct sets_peer {
     /* distance.c */
     bool is_distant;
     int64_t paced_ms; /* it gets no frame before then */
+    int64_t quiet_ms; /* its failures as a feeder are not logged before then */
 
     /* carrier.c */
     struct sets_link link;

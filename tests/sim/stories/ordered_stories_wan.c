@@ -5,9 +5,11 @@
  */
 #include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
-#include "node/inside.h"
+#include "cluster/replication/host/state.h"
+#include "cluster/replication/host/summary.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
+#include "storage/store/lookup.h"
 
 #include <stdio.h>
 
@@ -386,5 +388,149 @@ CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
     sim_crash(sim, primary, false);
     (void)sim_run_for(sim, 10);
     (void)timed((primary + 2) % 6, "GET k", "$1\r\nb");
+    sim_free(sim);
+}
+
+/* ---- Feeders and traffic ---- */
+
+static uint64_t
+sent_to_dc2(void)
+{
+    static const char field[] = "sent_bytes=";
+    const char *line =
+        strstr(sim_call(world.sim, 0, "INFO ring"), "datacenter_dc2:");
+
+    cr_assert(line != NULL);
+    return strtoull(strstr(line, field) + strlen(field), NULL, 10);
+}
+
+CASE(wan, sent_bytes_do_not_fall_when_a_member_is_removed)
+{
+    struct sim *sim = start_sites(8, 0);
+    uint64_t sent;
+    char line[64];
+
+    set_keys(sim, 0, 200, "v");
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY REMOVE %u",
+                   ordered_number(&world, 7));
+    sim_crash(sim, 7, false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    sent = sent_to_dc2();
+    cr_assert(gt(u64, sent, 0));
+    cr_assert(strstr(sim_call(sim, 0, line), "description") != NULL);
+    for (uint32_t i = 0; i < 100; i++) {
+        uint64_t before = sent;
+
+        sent = sent_to_dc2();
+        cr_assert(ge(u64, sent, before));
+        (void)sim_run_for(sim, 100);
+    }
+    cr_assert(strstr(sim_call(sim, 0, "INFO ring"), "dc2:nodes=3,") != NULL);
+    sim_free(sim);
+}
+
+/* Six nodes have one set. */
+static uint32_t
+find_feeder(void)
+{
+    uint32_t node = 1;
+
+    while (summary_totals(sim_sets(world.sim, node)).fed_slots != 0) {
+        node += 2;
+        cr_assert(lt(u32, node, world.nodes));
+    }
+    return node;
+}
+
+static char feeder_lines[512];
+
+static void
+keep_feeder_line(void *context, const char *line)
+{
+    size_t used = strlen(feeder_lines);
+
+    (void)context;
+    if (strstr(line, "feeder") != NULL)
+        (void)snprintf(feeder_lines + used, sizeof(feeder_lines) - used, "%s",
+                       line);
+}
+
+CASE(wan, a_failed_feeder_is_logged_once_with_the_reason)
+{
+    for (uint32_t is_slow = 0; is_slow < 2; is_slow++) {
+        struct sim *sim = start_sites(6, 0);
+        uint32_t feeder = find_feeder(), fed = (feeder + 2) % 6;
+        char expected[96];
+
+        (void)snprintf(expected, sizeof(expected),
+                       "replica sets: giving up node %u as a feeder: %s",
+                       ordered_number(&world, feeder),
+                       is_slow ? "it has stalled" : "it is unreachable");
+        feeder_lines[0] = '\0';
+        sim_sets(sim, fed)->config.log = keep_feeder_line;
+        /* Links that get slower in steps stay alive. */
+        for (int64_t ms = 50; is_slow && ms <= 1000; ms += 25) {
+            delay_all_but(fed, ms);
+            (void)sim_run_for(sim, 200);
+        }
+        if (!is_slow) sim_crash(sim, feeder, false);
+        SAYS(sim, 0, "SET k 1", OK);
+        (void)sim_run_for(sim, 3000);
+        cr_assert(strcmp(feeder_lines, expected) == 0, "%s", feeder_lines);
+        sim_free(sim);
+    }
+}
+
+static bool
+grow_heads(void *self)
+{
+    (void)self;
+    return true;
+}
+
+/* Move a key where a disk tier keeps the headers that it pages out. The slot
+ * must be locked. */
+static void
+page_out(struct store *store, const struct store_key *key)
+{
+    static _Alignas(4096) char memory[MAPPED_HEAP_GROWTH];
+    struct place place = lookup_key(store, key).place;
+    struct object *object = place_object(place);
+    size_t bytes = object_bytes(object);
+    void *cell;
+
+    store->heads =
+        mapped_heap_new(&(struct mapped_heap_memory){memory, grow_heads, NULL});
+    cell = mapped_heap_take(store->heads, bytes);
+    memcpy(cell, object, bytes);
+    place_set_object(place, cell);
+    heap_give(store->heap, object, bytes);
+    store->paged_count++;
+}
+
+/* The routine scrub cannot check the digest of a slot with paged headers. */
+CASE(wan, a_wrong_digest_at_the_feeder_does_not_stall_a_refill)
+{
+    struct sim *sim = start_sites(6, 0);
+    uint32_t feeder = find_feeder(), fed = (feeder + 2) % 6;
+    struct store *store = sim_store(sim, feeder);
+    const struct store_key paged = store_key(store, 0, BYTES_LIT("{k}a"));
+    const struct store_key lost = store_key(store, 0, BYTES_LIT("{k}b"));
+
+    SAYS(sim, 0, "MSET {k}a 1 {k}b 2", OK);
+    (void)sim_run_for(sim, 1000);
+    store_lock(store, paged.slot);
+    page_out(store, &paged);
+    cr_assert(store_damage_drop(store, &lost));
+    store_unlock(store, paged.slot);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(eq(u64, sets_status(sim_sets(sim, feeder))->damaged, 0));
+
+    sim_crash(sim, fed, false);
+    sim_start(sim, fed);
+    (void)sim_run_for(sim, 15000);
+    cr_assert(eq(u64, sets_status(sim_sets(sim, feeder))->damaged, 1));
+    cr_assert(!summary_totals(sim_sets(sim, fed)).is_repairing);
+    SAYS(sim, fed, "GET {k}b", "$1\r\n2\r\n");
     sim_free(sim);
 }

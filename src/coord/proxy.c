@@ -207,6 +207,18 @@ quorum_in(const struct request_head *head)
     return own;
 }
 
+static inline struct asker
+asker_of(const struct coord *coord, struct link *link,
+         const struct frame *frame, int64_t age_ms)
+{
+    return (struct asker){
+        .link = link,
+        .request_id = frame->request_id,
+        .rested_ms = coord_now(coord) + HOPS_REST_MS,
+        .deadline_ms = coord_now(coord) + frame->timeout_ms - age_ms,
+    };
+}
+
 struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
               uint8_t repeats)
@@ -255,14 +267,9 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
         commands = cmd_batch_count(call.args[count - 1]);
     }
     call.wire = wire;
-    routing.asker = (struct asker){
-        .link = link,
-        .request_id = frame->request_id,
-        .repeats = repeats,
-        .hops = (uint8_t)(head.hops + 1),
-        .rested_ms = coord_now(coord) + HOPS_REST_MS,
-        .deadline_ms = coord_now(coord) + frame->timeout_ms - age,
-    };
+    routing.asker = asker_of(coord, link, frame, age);
+    routing.asker.repeats = repeats;
+    routing.asker.hops = (uint8_t)(head.hops + 1);
     routing.op = NULL;
     coord->reply.out.used = 0;
     metric_add(&coord->stats.ops_served, commands);

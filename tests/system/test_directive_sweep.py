@@ -185,7 +185,8 @@ class Sweep:
         rest = dict(values)
 
         def find_unexplained():
-            for row in [row for row in rest if self.is_in_force(row, rest[row])]:
+            for row in [row for row in rest
+                        if self.is_in_force(row, rest[row])]:
                 self.counts[step, "in force"] += 1
                 del rest[row]
             text = self.status("problems", "findings", "notes") if rest else ""

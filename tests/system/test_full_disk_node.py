@@ -84,7 +84,8 @@ def test_a_full_node_is_no_copy_and_can_be_replaced(make_ring):
         spare.start()
         wait_for(lambda: "SPARE" in status_text(other))
         keys = other.call("DBSIZE")
-        wait_for(lambda: full.ctl("replace", full.id(), spare.id(), "--yes").returncode == 0)
+        wait_for(lambda: full.ctl("replace", full.id(), spare.id(),
+                                  "--yes").returncode == 0)
         assert other.ctl("jobs", f"--wait={other.timeout}").returncode == 0
         wait_for(lambda: not full.is_running())
         other.kill()

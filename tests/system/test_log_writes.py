@@ -76,10 +76,12 @@ def test_ring_member_answers_after_a_write_error(start_ring, asked):
 @pytest.mark.parametrize("nodes, policy", [
     pytest.param(3, "everysec", marks=pytest.mark.ci),
     pytest.param(5, "always", marks=pytest.mark.full)])
-def test_ring_member_forwards_writes_after_a_write_error(start_ring, nodes, policy):
+def test_ring_member_forwards_writes_after_a_write_error(start_ring, nodes,
+                                                         policy):
     ring = start_ring(nodes, "--appendonly", "yes", "--appendfsync", policy)
     failing, keys = ring[0], range(20)
-    resource.prlimit(failing.process.pid, resource.RLIMIT_FSIZE, (1 << 16, 1 << 16))
+    resource.prlimit(failing.process.pid, resource.RLIMIT_FSIZE,
+                     (1 << 16, 1 << 16))
     os.truncate(min(failing.dir.glob("appendonlydir/*.log")), 1 << 16)
     for key in range(100):
         wait_for(lambda: ring[1].call("SET", key, os.urandom(5000).hex()))

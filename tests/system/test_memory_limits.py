@@ -46,15 +46,18 @@ def test_larger_maxmemory_is_kept_with_a_warning(cache):
 
 
 @pytest.mark.parametrize("mode, is_limited", [("0", False), ("2", True)])
-def test_commit_limit_counts_under_strict_overcommit(cache, tmp_path, mode, is_limited):
+def test_commit_limit_counts_under_strict_overcommit(cache, tmp_path, mode,
+                                                     is_limited):
     """The mode is the host's, so the server sees stand-ins for both files."""
     if run("unshare", "-m", "true").returncode:
         pytest.skip("needs a mount namespace")
     (tmp_path / "mode").write_text(mode + "\n")
-    (tmp_path / "meminfo").write_text("MemTotal: 900000 kB\nCommitLimit:   240000 kB\n")
+    (tmp_path / "meminfo").write_text(
+        "MemTotal: 900000 kB\nCommitLimit:   240000 kB\n")
     wrapper = tmp_path / "server"
     wrapper.write_text(f"""#!/bin/sh
-exec unshare -m sh -ec 'mount --bind {tmp_path}/mode /proc/sys/vm/overcommit_memory
+exec unshare -m sh -ec '
+mount --bind {tmp_path}/mode /proc/sys/vm/overcommit_memory
 mount --bind {tmp_path}/meminfo /proc/meminfo
 exec "$@"' - {cache.server} "$@"
 """)

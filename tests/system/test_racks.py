@@ -25,7 +25,8 @@ def count_doubled(ring):
 
 
 def is_mentioned(node, field):
-    return "rack has changed" in str(json.loads(node.ctl("--json", "status").stdout)[field])
+    status = json.loads(node.ctl("--json", "status").stdout)
+    return "rack has changed" in str(status[field])
 
 
 @pytest.mark.ci
@@ -36,7 +37,8 @@ def test_a_new_name_is_a_note_and_moves_nothing(start_ring):
     wait_for(lambda: is_mentioned(ring[0], "notes"))
     assert not is_mentioned(ring[0], "findings")
     done = change(ring[0], "rebalance")
-    assert "new rack of node" in done["description"] and done["slots_to_move"] == 0
+    assert "new rack of node" in done["description"]
+    assert done["slots_to_move"] == 0
     wait_for(lambda: not is_mentioned(ring[0], "notes"))
 
 

@@ -148,7 +148,8 @@ def test_a_restart_of_all_nodes_judges_by_present_figures(
     for node in reversed(ring):
         node.start(wait=False)
     if has_last_limit:
-        wait_for(lambda: "of 4 MiB is held back: it is far below" in ring[2].log())
+        warning = "of 4 MiB is held back: it is far below"
+        wait_for(lambda: warning in ring[2].log())
         assert limit(ring[2], "disk-max-bytes") == LARGE
         ring.wait_healthy()
     else:

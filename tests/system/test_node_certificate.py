@@ -268,6 +268,14 @@ def test_certificates_stay_valid_for_400_days(file, make_ring, tmp_path, step):
             for client in clients} == {0}
 
 
+def test_a_node_whose_clock_is_ahead_is_trusted(file, make_node, tmp_path):
+    clock, node = FakeClock(tmp_path), make_node()
+    clock.set(30 * DAY)
+    file.equip(node).start(env=clock.env)
+    end = ssl.cert_time_to_seconds(certificate(node.port, file.ca)["notAfter"])
+    assert end > time.time() + 119 * DAY
+
+
 NODE = """
 const [ca, port, servername] = process.argv.slice(1);
 const socket = require("tls").connect({

@@ -195,13 +195,16 @@ set_random_serial(X509 *certificate)
     return is_ok;
 }
 
-/* It starts a day ago, for peers whose clocks are behind. */
+/* It starts in the past, because the signer's clock may be ahead. A node's
+ * starts a year ago, so that a host that boots with a wrong date still links.
+ * Apple's systems refuse a lifetime above 825 days. */
 static bool
 set_validity(X509 *certificate, bool is_unlimited)
 {
     ASN1_TIME *end = X509_getm_notAfter(certificate);
 
-    if (X509_time_adj_ex(X509_getm_notBefore(certificate), -1, 0, NULL) == NULL)
+    if (X509_time_adj_ex(X509_getm_notBefore(certificate),
+                         is_unlimited ? -1 : -365, 0, NULL) == NULL)
         return false;
     /* RFC 5280, 4.1.2.5: "no well-defined expiration date". */
     if (is_unlimited) return ASN1_TIME_set_string(end, "99991231235959Z") == 1;

@@ -94,7 +94,7 @@ end_load(struct sim *sim, uint32_t index)
 
     ASSERT(log_node_digest(sim, index) == state->digests);
     if (has_tier(&sim->nodes[index]))
-        disk_limit_size_log(sim->nodes[index].settings, 0, &size);
+        disk_limit_size_log(sim->nodes[index].settings, 0, 0, &size);
     state->log = disk_log(state->disk, size.segment_bytes, config->policy);
     state->log->wait_bytes = size.wait_bytes; /* limits the spare segments */
     if (state->sets != NULL)

@@ -246,11 +246,16 @@ disk_limit_unsynced(const struct settings *settings)
 
 void
 disk_limit_size_log(const struct settings *settings, uint64_t file_system_bytes,
-                    struct log_config *config)
+                    uint64_t pending_bytes, struct log_config *config)
 {
+    enum { PENDING_SHARE = 32 };
     uint64_t most = tier_bytes(settings, file_system_bytes);
+    /* The size lasts until the next start, so it must suit the pending limit.
+     * But a typo must not make the present one need too many segments. */
+    uint64_t least = max_u64(pending_bytes, most / PENDING_SHARE);
 
-    config->segment_bytes = segment_bytes(most);
+    config->segment_bytes =
+        segment_bytes(pending_bytes > 0 ? min_u64(least, most) : most);
     config->wait_bytes = marks_of(config->segment_bytes, most).waits;
 }
 

@@ -12,9 +12,11 @@ struct node;
 struct upkeep_log;
 
 /* Choose the size of a tier's segments, and of its whole log before writers
- * wait for compaction. `file_system_bytes` is 0 if unknown. */
+ * wait for compaction. `file_system_bytes` is 0 if unknown. `pending_bytes` is
+ * a lower disk-max-bytes that may soon apply, or 0. */
 void disk_limit_size_log(const struct settings *settings,
-                         uint64_t file_system_bytes, struct log_config *config);
+                         uint64_t file_system_bytes, uint64_t pending_bytes,
+                         struct log_config *config);
 /* The limit for log_limit_unsynced(); 0 without a disk tier. */
 uint64_t disk_limit_unsynced(const struct settings *settings);
 /* Like disk_limit_capacity(), but the file system is a limit too. 0: no log. */

@@ -281,6 +281,15 @@ limit_guard_init(struct limit_guard *guard, struct file_lines *lines,
     }
 }
 
+uint64_t
+limit_guard_pending_tier_bytes(const struct limit_guard *guard)
+{
+    return guard->state == LIMIT_HELD &&
+                   guard->wanted.id == SETTING_DISK_MAX_BYTES
+               ? guard->wanted.bytes
+               : 0;
+}
+
 void
 limit_guard_attach(struct limit_guard *guard, struct node *node)
 {

@@ -34,6 +34,8 @@ struct limit_guard {
 /* Call it before the node exists, since a log is loaded under the limit. */
 void limit_guard_init(struct limit_guard *guard, struct file_lines *lines,
                       struct settings *settings, int dir_fd, bool has_peers);
+/* Return the files' disk-max-bytes if it is held back, or else 0. */
+uint64_t limit_guard_pending_tier_bytes(const struct limit_guard *guard);
 /* Before the workers start. */
 void limit_guard_attach(struct limit_guard *guard, struct node *node);
 /* On worker 0, before a reload applies these files. */

@@ -225,7 +225,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
     log_setup_skip_ids(setup, files, count);
     config.next_id = setup->next_id;
     disk_limit_size_log(setup->settings, log_space_total(setup->dir_fd),
-                        &config);
+                        setup->pending_tier_bytes, &config);
     if (setup->temporary != NULL) { /* spare segments take disk space */
         uint64_t live = info_live_bytes(node_shared(setup->node)->store);
 

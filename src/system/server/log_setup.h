@@ -27,7 +27,8 @@ struct log_setup {
     struct node *node;
     struct loops *loops;
     uint32_t worker_count;
-    int dir_fd; /* of the data directory at the start */
+    int dir_fd;                  /* of the data directory at the start */
+    uint64_t pending_tier_bytes; /* a disk-max-bytes that is held back, or 0 */
     /* once, when all is read back and the log is open: clients are served; or
      * it cannot be, and the log said why. By another thread. */
     void (*loaded)(void *self, bool is_ok);

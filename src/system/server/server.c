@@ -860,6 +860,8 @@ begin_log(struct server *server)
     server->log.node = server->node;
     server->log.worker_count = server->worker_count;
     server->log.dir_fd = server->identity.dir_fd;
+    server->log.pending_tier_bytes =
+        limit_guard_pending_tier_bytes(&server->reload.limit);
     server->log.loaded = on_loaded;
     server->log.self = server;
     server->log.loops = server->loops;

@@ -216,7 +216,8 @@ class Sweep:
         assert self.deploy({})
         self.judge("delete", {row: self.old[name]
                               for name, row in by_name.items()})
-        self.ring.wait_healthy()
+        # The others adopt a password a moment later, and so drop it later.
+        wait_for(lambda: not self.ring.wait_healthy(), errors=AssertionError)
         wait_for(lambda: not [row.name for row in rows
                               if names(self.status("findings"), row)],
                  "the end of the warnings")

@@ -122,7 +122,7 @@ def test_a_mixed_ring_keeps_the_promises_of_level_9(make_ring, old_count):
     for home in ring:
         wait_for(lambda: check_order_in_short_freeze(ring, home))
 
-    # After a longer freeze, a subscription resumes by itself.
+    # Below level 10, a longer freeze loses messages. Both releases say so.
     for home, far in (ring[0], ring[2]), (ring[2], ring[0]):
         listener = subscribe(far, "c")
         lost = total([home], "pubsub_feeds_lost")
@@ -130,11 +130,11 @@ def test_a_mixed_ring_keeps_the_promises_of_level_9(make_ring, old_count):
         wait_for(lambda: total([home], "pubsub_feeds_lost") > lost)
         home.call("PUBLISH", "c", "lost")
         far.resume()
-        wait_for(lambda: home.call("PUBLISH", "c", "resumed") == 1)
-        assert receive(listener)["data"] == "resumed"
+        with pytest.raises(redis.ConnectionError):
+            receive(listener)
         listener.close()
         ring.wait_healthy()
-    assert total(ring, "pubsub_loss_disconnections") == 0
+    assert total(ring, "pubsub_loss_disconnections") == 2
 
     upgrade(ring[:old_count])
     finalize(ring, 9)

@@ -151,7 +151,9 @@ def test_the_headline_tells_an_outage_from_a_lost_copy(start_ring):
         r"reads and writes fail on all keys; nodes \d and \d do not answer\n"
         ".*make sure that they are stopped.*--force")
     assert "Cannot connect" not in text and "Connection refused" not in text
-    assert len(text.splitlines()) <= 24, text
+    # Slots stay dirty only if the second kill interrupts a failover.
+    assert len([line for line in text.splitlines()
+                if not line.endswith("dirty slots")]) <= 24, text
     plan = ring[0].ctl("remove", *re.search(r"remove (\d) (\d)", text).groups(),
                        "--dry-run")
     assert "make sure that they are stopped" in plan.stderr

@@ -58,8 +58,9 @@ next_word(struct bytes *line, char *out, size_t room)
     while (size < line->size && strchr(" ,\t", line->data[size]) == NULL)
         size++;
     if (size >= room) return false;
-    if (size > 0) memcpy(out, line->data, size);
     out[size] = '\0';
+    if (size == 0) return true; /* an empty line may have no address */
+    memcpy(out, line->data, size);
     line->data += size;
     line->size -= size;
     return true;

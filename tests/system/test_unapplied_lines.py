@@ -125,9 +125,11 @@ def test_a_protection_comes_before_the_policy(make_node, tmp_path, options):
                     "eviction-policy-prefix job: noeviction\n")
     log = reload(node)
     assert log.index("changed eviction-policy") < log.index("changed maxmemory")
-    for i in range(400):
-        client.set(f"page:{i}", os.urandom(100_000))
-    assert client.info()["evicted_keys"] > 0
+    # A sanitizer's own memory exceeds that limit, so no write would fit.
+    if client.info()["mem_allocator"] != "libc":
+        for i in range(400):
+            client.set(f"page:{i}", os.urandom(100_000))
+        assert client.info()["evicted_keys"] > 0
     assert client.exists(*jobs) == len(jobs)
     with pytest.raises(redis.ResponseError, match="immutable"):
         client.config_set("eviction-policy-prefix", "")

@@ -414,4 +414,13 @@ void op_release(struct coord *coord, struct op *op);
 /* Free every op, live or not. */
 void op_free_pool(struct coord *coord);
 
+/* Return the op that this one is a part of, or itself. */
+static inline const struct op *
+op_root(const struct op *op)
+{
+    while (op->asker.parent != NULL)
+        op = op->asker.parent;
+    return op;
+}
+
 #endif

@@ -83,14 +83,6 @@ own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
     return false;
 }
 
-static const struct op *
-root_of(const struct op *op)
-{
-    while (op->asker.parent != NULL)
-        op = op->asker.parent;
-    return op;
-}
-
 /* Only an item with keys can wait in its queue again. */
 static bool
 can_return(const struct op *op)
@@ -102,7 +94,7 @@ bool
 own_reads_is_for_exec(const struct op *op)
 {
     if (op->is_write || op->touched_count == 0) return false;
-    op = root_of(op);
+    op = op_root(op);
     return op->spec->route == CMD_ROUTE_WATCH ||
            (op->asker.client != NULL && op_reads_for_exec(op->asker.client));
 }
@@ -129,7 +121,7 @@ own_reads_leave_watch(const struct op *op)
 bool
 own_reads_leave_watch_early(const struct coord *coord, const struct op *op)
 {
-    const struct op *root = root_of(op);
+    const struct op *root = op_root(op);
 
     if (root->spec->route == CMD_ROUTE_WATCH || can_return(root) ||
         sets_is_ordered(coord->ordered.sets, op->touched->slot) ||

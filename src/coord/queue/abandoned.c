@@ -190,18 +190,10 @@ check(struct coord *coord, struct late_command command)
     return queue->late.cause != LATE_NONE && !coord_is_alone(coord);
 }
 
-static const struct op *
-root_of(const struct op *op)
-{
-    while (op->asker.parent != NULL)
-        op = op->asker.parent;
-    return op;
-}
-
 static bool
 check_root(struct coord *coord, const struct op *op)
 {
-    op = root_of(op);
+    op = op_root(op);
     return op->asker.item != NULL &&
            check(coord, (struct late_command){
                             op->asker.item->queue, op->began_us,
@@ -212,9 +204,9 @@ check_root(struct coord *coord, const struct op *op)
 bool
 abandoned_check_op(struct coord *coord, const struct op *op)
 {
-    if (op_is_branch(op)) op = root_of(op);
+    if (op_is_branch(op)) op = op_root(op);
     return check_root(coord, op) &&
-           (must_fail(root_of(op)->asker.item) ||
+           (must_fail(op_root(op)->asker.item) ||
             late_delete_replaces(op->spec) ||
             (op->is_write && op->own.mode != MODE_STRICT));
 }
@@ -267,7 +259,7 @@ struct outcome
 abandoned_restart(struct coord *coord, const struct cmd_call *call,
                   struct op *op)
 {
-    const struct queue_item *item = root_of(op)->asker.item;
+    const struct queue_item *item = op_root(op)->asker.item;
 
     ASSERT(item->queue->late.cause != LATE_NONE && !op_has(op, OP_HAS_RUN));
     /* A transaction can be adapted only as a whole, in its next attempt. */

@@ -2,7 +2,8 @@
 referencedir = $(docdir)/reference
 internalsdir = $(docdir)/internals
 
-dist_doc_DATA += redis-compat/DIFFERENCES redis-compat/commands.tsv
+dist_doc_DATA += utils/CHANGELOG redis-compat/DIFFERENCES \
+	redis-compat/commands.tsv
 doc_DATA = $(wildcard $(top_srcdir)/utils/docs/*.md)
 reference_DATA = $(wildcard $(top_srcdir)/utils/docs/reference/*.md) \
 	$(wildcard $(top_srcdir)/utils/docs/reference/*.png)

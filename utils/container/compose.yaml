@@ -6,6 +6,7 @@
 # make-env writes the password and the other variables to the file .env. The
 # manual's deployment.md lists the ports. Needs Compose 2.23.1 or later.
 # Without KULA_HOST, the Sentinel and cluster ports get random host ports.
+# This ring is a cache. See "Settings for job queues" in deployment.md.
 name: kula
 
 x-node: &node

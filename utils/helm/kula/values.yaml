@@ -27,6 +27,7 @@ maxmemoryPolicy: ""
 # Empty means node.
 serverView: ""
 # More lines of kula.conf. A change restarts the pods one at a time.
+# Job queues need `quorum-error-disconnect all` here.
 config: ""
 
 # Another maxmemory-policy for some keys. A prefix's rule wins.

@@ -214,7 +214,9 @@ def test_quorum_table_is_the_one_that_the_simulator_checks():
     checked = re.findall(r'^ +"(\|.*\|)",$', story.read_text(), re.M)
     manual = (DOCS / "reference/consistency.md").read_text()
     assert len(checked) == 10
-    assert "--|\n" + "\n".join(checked) + "\n\n" in manual
+    # The manual gives the primary and a follower a column each.
+    rows = re.sub(r"(\d), (\d)", r"\1 | \2", "\n".join(checked))
+    assert f"--|\n{rows}\n\n" in manual
 
 
 def test_sample_configuration_is_valid(tmp_path):

@@ -124,7 +124,7 @@ def test_a_reload_takes_the_new_ca_unless_it_is_damaged(file, make_node):
     for ca in file.ca, old:
         assert new_name not in names(node, ca)
 
-    file.ctl("rekey", "shop", "--finish")
+    file.ctl("rekey", "shop", "--finish", "--force")
     whole = file.path.read_text()
     file.path.write_text(whole[:-100])
     reload(node)
@@ -215,7 +215,7 @@ def test_status_warns_of_users_and_seeds_that_left_the_file(
     result = first.ctl("restore", backup, "--yes")
     assert result.returncode == 0, result.stdout + result.stderr
     wait_for(lambda: "ring file defines them: app." in warnings(third))
-    file.ctl("rekey", "shop", "--finish")
+    file.ctl("rekey", "shop", "--finish", "--force")
     for node in ring:
         reload(node)
     wait_for(lambda: "defines them" not in warnings(third))
@@ -371,6 +371,6 @@ def test_clients_accept_the_certificates(file, make_node, accepts):
     file.ctl("rekey", "shop")
     reload(node)
     assert accepts_both(old) and accepts_both(file.ca)
-    file.ctl("rekey", "shop", "--finish")
+    file.ctl("rekey", "shop", "--finish", "--force")
     reload(node)
     assert accepts(file.ca, port, NAME) and not accepts(old, port, NAME)

@@ -1,4 +1,4 @@
-"""The runbook's rekey of a ring that a Sentinel client keeps busy."""
+"""The runbook's rekey of a running ring, and its steps in the wrong order."""
 
 import contextlib
 import shutil
@@ -14,6 +14,7 @@ from redis.sentinel import Sentinel
 from harness import CTL, TIMEOUT, run, wait_for
 from test_docs import root  # noqa: F401
 from test_guide import HOSTS, Reader, install
+from test_ring_setup import contents
 
 
 class Load(threading.Thread):
@@ -142,3 +143,49 @@ def test_only_restarts_interrupt_and_nothing_old_works(
     assert [each for each in old.errors
             if not is_at_a_restart(reader, *each)] == []
     check_that_nothing_old_works(reader, stolen, passwords)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("user", ["", "default", "app"])
+def test_finish_refuses_until_all_nodes_have_the_file(
+        root, user):  # noqa: F811
+    def ctl(line, code=0):
+        done = run(CTL, *line.split(), cwd=reader.home.parent, env=reader.env)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
+    def at(host, command):
+        run("ssh", reader.localize(host), command, env=reader.env, check=True,
+            input=(reader.home / "ring").read_text())
+
+    def refusal():
+        before = contents(reader.home)
+        said = ctl("rekey shop --finish", 8)
+        assert "nothing was changed" in said and "add --force" in said
+        assert contents(reader.home) == before
+        return said
+
+    reader = Reader(root)
+    install(reader)
+    ctl(f"rekey shop {user}")
+    refusal()
+    ctl("--ring shop/ring.old status --wait")
+    for host in HOSTS[:2]:
+        at(host, "kula-ctl join && systemctl reload kula-server")
+    if user != "app":  # a user's password spreads from any node
+        assert f"({reader.localize(HOSTS[2])}:" in refusal()
+    reader.deploy()
+    assert "Dropped" in ctl("rekey shop --finish")
+    assert "nothing old" in ctl("rekey shop --finish")
+
+    # The finished file is not deployed, and a host is down for the next rekey.
+    at(HOSTS[2], "systemctl stop kula-server")
+    ctl(f"rekey shop {user}")
+    for host in HOSTS[:2]:
+        at(host, "kula-ctl join && systemctl reload kula-server")
+    assert f"({reader.localize(HOSTS[2])}:" in refusal()
+    assert "Dropped" in ctl("rekey shop --finish --force")
+    for host in HOSTS[:2]:
+        at(host, "kula-ctl join && systemctl reload kula-server")
+    at(HOSTS[2], "kula-ctl join --force && systemctl restart kula-server")
+    assert "HEALTHY: ring shop, 3" in ctl("--ring shop/ring status --wait")

@@ -90,7 +90,7 @@ def test_examples_of_the_help_run(tmp_path):
     for verb in "init", "rekey":
         for example in re.findall(r"\$ kula-ctl (.*)", ctl(f"help {verb}")):
             ctl(example, cwd=tmp_path)
-            ctl("rekey shop --finish", cwd=tmp_path)
+            ctl("rekey shop --finish --force", cwd=tmp_path)
     ring = (tmp_path / "shop/ring").read_text().replace("10.0.0.", "127.0.3.")
     for example in re.findall(r"\$ kula-ctl (.*) <", ctl("help join")):
         ctl(f"{example} --into etc --address 127.0.3.1", cwd=tmp_path,
@@ -185,7 +185,7 @@ def test_rekey_adds_passwords_and_finish_drops_the_old(ring):
     os.rename("away", "shop/app.password")
     assert contents(ring.parent) == second
 
-    assert json.loads(ctl("rekey shop --finish --json"))["finished"]
+    assert json.loads(ctl("rekey shop --finish --force --json"))["finished"]
     assert sorted(contents(ring.parent)) == sorted([*first, "jobs.password"])
     assert value(ring, 'user "jobs"') == f"on {jobs} (~q* +get) # >d"
     assert re.findall("#.*? ", value(ring, "user app")) == \
@@ -203,7 +203,7 @@ def test_rekey_of_a_user_changes_nothing_else(ring, user, line, files):
     before = contents(ring.parent)
     ctl(f"rekey shop {user}")
     ctl(f"rekey shop {user}", 8)
-    ctl("rekey shop --finish")
+    ctl("rekey shop --finish --force")
     after = contents(ring.parent)
     assert {name for name in after if after[name] != before[name]} == files
     changed, = {*after["ring"].splitlines()} - {*before["ring"].splitlines()}
@@ -249,7 +249,7 @@ def test_ring_option_finds_a_seed_and_yields_to_other_options(ring, tmp_path):
         ctl("rekey shop default")
         assert "CONFIG SET" in ctl("status", 4, env=env)
         # The node has only the previous CA, as a thief would.
-        ctl("rekey shop --finish")
+        ctl("rekey shop --finish --force")
         ctl("rekey shop")
         said = ctl("status", 3, env=env)
         assert "TLS failed" in said and "use ring.old until" in said

@@ -1,7 +1,7 @@
 /*
  * The verb rekey: replace the secrets in a ring's folder, in two runs. After
  * the first, the ring file accepts the clients' old CA and passwords beside the
- * new ones. The second, --finish, drops the old.
+ * new ones. The second, --finish, drops the old, once the nodes have the new.
  *
  * The folder holds all the state. A user's present password is the one in
  * USER.password, and any other in that user's line is old.
@@ -10,10 +10,13 @@
 #include "config/line.h"
 #include "config/ring_file.h"
 #include "config/text_file.h"
+#include "ctl/gather.h"
 #include "ctl/setup/folder.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
 #include "ctl/setup/ring_copy.h"
+#include "ctl/setup/ring_option.h"
+#include "ctl/wait.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -22,17 +25,22 @@
 #define JOIN_AND_RELOAD                                                        \
     "ssh root@HOST 'kula-ctl join && systemctl reload kula-server' <%s/ring"
 
-enum { NAME_ROOM = 200 };
+enum {
+    NAME_ROOM = 200,
+    RELOAD_MS = 2000, /* a node reloads shortly after its signal */
+};
 
 struct rekey {
-    const struct ctl *ctl;
-    const char *user; /* NULL: the CA and all secrets */
+    struct ctl *ctl;
+    const char *user;    /* NULL: the CA and all secrets */
+    char path[PATH_MAX]; /* of the ring file */
     struct folder folder;
     struct ring_copy ring;
     struct ring_file parts;
     struct buf text;    /* of the new ring file */
     struct buf changed; /* "NAME PASSWORD" lines, of the users that got one */
     bool has_admin_changed;
+    const redisReply *users; /* ACL LIST of the node being checked; borrowed */
     struct outcome outcome;
 };
 
@@ -160,6 +168,78 @@ is_unfinished(struct rekey *rekey)
            folder_has(&rekey->folder, RING_FILE FOLDER_OLD);
 }
 
+/* Return true if the node lacks the password that this user is to keep. */
+static bool
+lacks_new_password(struct rekey *rekey, const struct directive *line)
+{
+    struct buf password = {0};
+    char name[PATH_MAX], rule[PASSWORD_RULE_ROOM];
+
+    if (!drop_old_passwords(rekey, line) ||
+        !folder_read(&rekey->folder, file_of(bytes_str(line->first), "", name),
+                     &password))
+        return false;
+    password_rule(text_file_trim(buf_bytes(&password)), rule);
+    buf_deinit(&password);
+    for (size_t i = 0; i < value_count(rekey->users); i++) {
+        const char *user = value_at(rekey->users, i)->str;
+
+        if (user != NULL && strstr(user, rule) != NULL) return false;
+    }
+    return true;
+}
+
+/* Add a line for each member that does not show that it has the ring file. The
+ * login proves the CA and requirepass, and ACL LIST has the other passwords. */
+static void
+list_lagging_nodes(struct rekey *rekey, struct buf *out)
+{
+    struct gather gather;
+
+    if (!gather_run(&gather, rekey->ctl, 2, (const char *[]){"ACL", "LIST"}))
+        buf_must_printf(out, "%s\n", gather.error);
+    gather_put_missing(&gather, out);
+    for (uint32_t i = 0; i < gather.count; i++) {
+        const struct gathered *node = &gather.nodes[i];
+
+        rekey->users = node->answer;
+        if (node->answer != NULL && edit_lines(rekey, lacks_new_password) > 0)
+            buf_must_printf(out, "node %lld (%s) lacks a new password\n",
+                            (long long)node->number, node->address);
+    }
+    rekey->users = NULL;
+    gather_deinit(&gather);
+}
+
+/* Only the old files give access to a node that has missed the first run. */
+static int
+check_deployed(struct rekey *rekey)
+{
+    int code = ring_option_impose(rekey->ctl, rekey->path);
+    int64_t deadline_ms = wait_now_ms() + RELOAD_MS;
+    struct buf lagging = {0};
+
+    if (code != CTL_OK) return code;
+    do {
+        lagging.used = 0;
+        list_lagging_nodes(rekey, &lagging);
+    } while (lagging.used > 0 && wait_pause(deadline_ms));
+    if (lagging.used > 0) {
+        /* An error's text is too short for the list. */
+        (void)fwrite(lagging.data, 1, lagging.used, stderr);
+        code = ctl_fail(
+            rekey->ctl, CTL_REFUSED,
+            "cannot confirm that all nodes have %s, so nothing was changed.\n"
+            "First, for each host: " JOIN_AND_RELOAD "\n"
+            "If a node is down or cannot be reached from here, add --force. A "
+            "host that has missed the file may then need 'kula-ctl join "
+            "--force'",
+            rekey->path, rekey->folder.path);
+    }
+    buf_deinit(&lagging);
+    return code;
+}
+
 static int
 finish(struct rekey *rekey)
 {
@@ -177,6 +257,9 @@ finish(struct rekey *rekey)
                         folder->path);
         return CTL_OK;
     }
+    code = rekey->ctl->is_forced ? CTL_OK : check_deployed(rekey);
+    if (code != CTL_OK) return code;
+    (void)edit_lines(rekey, drop_old_passwords);
     authority_drop_previous(rekey->ring.authority);
     authority_write(rekey->ring.authority, &rekey->text);
     authority_write_public(rekey->ring.authority, &ca);
@@ -388,11 +471,11 @@ static int
 load(struct rekey *rekey, const char *folder)
 {
     struct buf problems = {0};
-    char path[PATH_MAX];
+    char *path = rekey->path;
     int code = folder_open(&rekey->folder, rekey->ctl, folder);
     bool is_split;
 
-    (void)snprintf(path, sizeof(path), "%s/" RING_FILE, folder);
+    (void)snprintf(path, sizeof(rekey->path), "%s/" RING_FILE, folder);
     if (code == CTL_OK) code = ring_copy_read(&rekey->ring, rekey->ctl, path);
     if (code != CTL_OK) return code;
     is_split = ring_file_split(&rekey->parts, path,

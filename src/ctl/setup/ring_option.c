@@ -176,8 +176,8 @@ choose_bound_host(struct ctl *ctl, const struct settings *settings)
     buf_deinit(&line);
 }
 
-int
-ring_option_apply(struct ctl *ctl)
+static int
+take_file(struct ctl *ctl)
 {
     bool is_local = ctl->ring == NULL;
     bool has_node = ctl->has_host || ctl->socket_path != NULL;
@@ -185,8 +185,7 @@ ring_option_apply(struct ctl *ctl)
     struct ring_copy ring = {0};
     int code;
 
-    if (!needs_ring(ctl) ||
-        (is_local && (has_own_settings(ctl) || access(path, R_OK) != 0)))
+    if (is_local && (has_own_settings(ctl) || access(path, R_OK) != 0))
         return CTL_OK;
     if (!is_local && !has_node && is_about_one_node(ctl))
         return ctl_fail(ctl, CTL_USAGE,
@@ -205,4 +204,21 @@ ring_option_apply(struct ctl *ctl)
     }
     ring_copy_deinit(&ring);
     return code;
+}
+
+int
+ring_option_apply(struct ctl *ctl)
+{
+    return needs_ring(ctl) ? take_file(ctl) : CTL_OK;
+}
+
+int
+ring_option_impose(struct ctl *ctl, const char *path)
+{
+    mem_free(ctl->user);
+    mem_free(ctl->password);
+    ctl->user = ctl->password = NULL;
+    ctl->may_be_user = false;
+    ctl->ring = path;
+    return take_file(ctl);
 }

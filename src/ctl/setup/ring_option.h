@@ -10,5 +10,8 @@
 /* Fill in what the options and the environment leave open, and choose a seed
  * that answers. Reports a failure, and returns the exit code. */
 int ring_option_apply(struct ctl *ctl);
+/* The same for a verb that names its own ring file. It logs in only as that
+ * file's administrator. `path` is borrowed while `ctl` makes connections. */
+int ring_option_impose(struct ctl *ctl, const char *path);
 
 #endif

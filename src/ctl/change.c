@@ -13,7 +13,10 @@
 
 #include <stdio.h>
 
-enum { AGREEMENT_MS = 30 * 1000 }; /* the server gives up sooner */
+enum {
+    AGREEMENT_MS = 30 * 1000, /* the server gives up sooner */
+    DETECTION_MS = 30 * 1000, /* ten times the default node-timeout-ms */
+};
 
 /* The first `nodes` words name nodes. */
 static const struct syntax {
@@ -196,6 +199,29 @@ is_below_level_5(const struct ctl *ctl)
     return is_below;
 }
 
+/* The server refuses to replace a node that is silent but still counts as up.
+ * Wait until that node answers again, or its failure is detected. */
+static void
+await_detection(const struct ctl *ctl, struct gathered *old)
+{
+    int64_t deadline_ms = wait_now_ms() + DETECTION_MS, due_ms = 0;
+
+    if (!value_is(old->row, "health", "up")) return;
+    /* If the host has frozen, the links notice that before this times out. */
+    gather_ask(old, ctl, 1, (const char *[]){"PING"});
+    for (;;) {
+        redisReply *status = peer_try(ctl, 1, (const char *[]){"KULA.STATUS"});
+        const redisReply *row = value_node(status, old->number);
+        bool is_silent =
+            value_is(row, "health", "up") && !value_bool(row, "reachable");
+
+        freeReplyObject(status);
+        if (!is_silent || !wait_pause(deadline_ms)) return;
+        wait_explain(&due_ms, "node %lld does not answer, but is not DOWN yet",
+                     (long long)old->number);
+    }
+}
+
 /* Nodes are sent as ids, because a name or address can pass to another node
  * while the operator reads the plan. */
 static int
@@ -220,11 +246,13 @@ make_plan(struct change *change, const struct syntax *syntax)
     /* In "jobs cancel", the second word names the change. */
     if (strcmp(syntax->verb, "jobs") != 0) words[count++] = syntax->verb;
     for (i = 0; i < ctl->word_count; i++) {
-        const struct gathered *node = NULL;
+        struct gathered *node = NULL;
 
         if (i < syntax->nodes) {
             node = gather_find(&change->members, ctl, ctl->words[i]);
             if (node == NULL) return CTL_USAGE;
+            if (i == 0 && strcmp(syntax->verb, "replace") == 0)
+                await_detection(ctl, node);
         }
         words[count++] =
             node != NULL ? value_text(node->row, "id") : ctl->words[i];

@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 import pytest
+import redis
 
 from harness import CTL, TIMEOUT, wait_for
 
@@ -187,6 +188,35 @@ def test_spare_is_promoted_retired_and_replaces_a_node(start_ring):
     status = change(first, "replace", address(old), "extra")
     assert row(status, spare)["keys"] == len(data)
     assert old.process.wait(TIMEOUT) == 0
+    check(spare, data)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("failure", ["stop", "pause"])
+def test_replace_waits_until_a_failure_is_detected(start_ring, failure):
+    ring = start_ring(3, "--node-timeout-ms", 600000)
+    first, old = ring[0], ring[2]
+    data = fill(first)
+    spare = add(ring, "--ring-role", "spare")
+    ring.wait_healthy()
+    words = "replace", old.id(), spare.id()
+    getattr(old, failure)()
+
+    def is_refused(verb):
+        with pytest.raises(redis.ResponseError, match="is not DOWN yet"):
+            first.call("KULA.TOPOLOGY", verb, *words)
+        return True
+
+    wait_for(lambda: is_refused("PLAN"), errors=pytest.fail.Exception)
+    assert is_refused("APPLY")
+    with subprocess.Popen([CTL, "-p", str(first.port), *words, "--yes", WAIT],
+                          text=True, stderr=subprocess.PIPE) as replace:
+        assert "waiting: node" in replace.stderr.readline()
+        for node in first, ring[1], spare:
+            node.call("CONFIG", "SET", "node-timeout-ms", 3000)
+        errors = replace.stderr.read()
+    assert replace.returncode == 0, errors
+    ctl(first, "status", "--nodes", 3, WAIT)
     check(spare, data)
 
 

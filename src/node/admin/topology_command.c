@@ -384,6 +384,20 @@ put_plan(struct reply *reply, const struct ring *ring,
     control_put_int(reply, "sets_after", count_sets(plan));
 }
 
+/* A node that has just stopped is still UP, so the plan would drain it. The
+ * change would then wait for that node for ever. */
+static bool
+replaces_silent_node(const struct ring *ring,
+                     const struct topology_request *request)
+{
+    struct member_view old;
+
+    return request->kind == TOPOLOGY_REPLACE &&
+           members_by_number(ring_members(ring), request->nodes[0], &old) &&
+           old.health == MEMBER_UP && !old.is_self &&
+           !(ring_view_health(ring_view(ring), old.number) & PEER_REACHABLE);
+}
+
 static void
 run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
 {
@@ -401,6 +415,13 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
         if (!parse_node(call->reply, ring_members(ring), call->args[at + i],
                         &request.nodes[i]))
             return;
+    }
+    if (replaces_silent_node(ring, &request)) {
+        reply_errorf(call->reply,
+                     "ERR node %u does not answer, but is not DOWN yet; try "
+                     "again when it is DOWN, or ask a node that reaches it",
+                     request.nodes[0]);
+        return;
     }
     plan = topology_plan(ring_topology(ring), &request, why);
     if (plan == NULL ||

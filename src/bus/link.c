@@ -9,10 +9,8 @@
  */
 #include "bus/link.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 #include "bus/handshake.h"
-#include "bus/wire.h"
 
 enum {
     ROOM_STEP = 64 * 1024,     /* first room for an unfinished frame */

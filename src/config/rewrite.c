@@ -21,7 +21,6 @@
  */
 #include "config/settings.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 #include "config/inside.h"
 #include "config/line.h"

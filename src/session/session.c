@@ -17,7 +17,6 @@
 #include "session/session.h"
 
 #include "base/err.h"
-#include "base/memory.h"
 #include "base/ticks.h"
 #include "config/renames.h"
 #include "coord/sender.h"
@@ -27,9 +26,7 @@
 #include "redis/command/pubsub.h"
 #include "redis/command/reply_size.h"
 #include "redis/command/seen_siblings.h"
-#include "redis/command/txn/multi.h"
 #include "redis/resp/reply_limit.h"
-#include "ring/slot.h"
 
 struct parsed {
     const struct cmd_spec *spec;

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/lean/lean_retained.h"
-#include "cluster/replication/host/local_set.h"
 #include "cluster/replication/repair/changes.h"
 #include "cluster/replication/repair/copied.h"
 #include "coord/state.h"

@@ -2,7 +2,6 @@
 
 #include "cluster/replication/host/lean/lean_exchange.h"
 #include "coord/one_set/waiting.h"
-#include "coord/quorum.h"
 #include "coord/waits.h"
 #include "redis/command/disk_values.h"
 

@@ -14,7 +14,6 @@
 #include "coord/op_stats.h"
 #include "coord/outcome.h"
 #include "coord/queue/batch.h"
-#include "coord/quorum.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/send.h"
 #include "coord/route.h"

@@ -22,7 +22,6 @@
 #include "coord/queue/late_delete.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
-#include "coord/route.h"
 #include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_copies.h"

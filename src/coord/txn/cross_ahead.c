@@ -8,7 +8,6 @@
  */
 #include "coord/txn/cross_ahead.h"
 
-#include "base/ticks.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_plan.h"
 #include "coord/txn/cross_stage.h"

@@ -1,6 +1,5 @@
 #include "coord/txn/cross_dry.h"
 
-#include "base/err.h"
 #include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_short.h"

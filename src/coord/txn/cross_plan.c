@@ -6,7 +6,6 @@
 #include "coord/txn/cross_plan.h"
 
 #include "base/ascii.h"
-#include "base/err.h"
 #include "base/feature_level.h"
 #include "base/number.h"
 #include "base/ticks.h"

@@ -2,7 +2,6 @@
 
 #include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
-#include "coord/one_set/stubs.h"
 
 enum {
     ATTEMPTS_MAX = 2, /* later ones take leases, whose queues are fair */

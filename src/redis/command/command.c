@@ -11,7 +11,6 @@
  */
 #include "redis/command/command.h"
 
-#include "base/err.h"
 #include "base/fiber.h"
 #include "redis/command/acl/permit.h"
 #include "redis/command/call_stats.h"

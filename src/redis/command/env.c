@@ -4,7 +4,6 @@
  */
 #include "base/fiber.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "base/ticks.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"

@@ -5,7 +5,6 @@
 #include "redis/command/gates.h"
 
 #include "base/err.h"
-#include "base/memory.h"
 #include "redis/command/acl/login.h"
 #include "redis/command/acl/permit.h"
 #include "redis/command/pubsub.h"

@@ -1,7 +1,6 @@
 /*
  * Helpers for command handlers: key lookup and argument parsing.
  */
-#include "base/err.h"
 #include "base/number.h"
 #include "config/settings.h"
 #include "redis/command/command.h"

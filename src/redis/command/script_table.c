@@ -1,7 +1,6 @@
 /*
  * Rows of the scripting commands. Their handlers are in script/.
  */
-#include "redis/command/collections.h"
 #include "redis/command/scripting.h"
 #include "redis/command/server/admin.h"
 

@@ -1,9 +1,7 @@
 #include "redis/command/tracking.h"
 
 #include "base/memory.h"
-#include "redis/command/collections.h"
 #include "redis/command/data.h"
-#include "redis/command/pubsub.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/subscriber.h"
 #include "redis/command/txn/multi.h"

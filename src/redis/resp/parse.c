@@ -16,7 +16,6 @@
 #include "redis/resp/parse.h"
 
 #include "base/ascii.h"
-#include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/line.h"

@@ -5,7 +5,6 @@
  */
 #include "storage/log/inside.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 
 #include <errno.h>

@@ -1,6 +1,5 @@
 #include "storage/log/order.h"
 
-#include "base/err.h"
 #include "storage/log/inside.h"
 
 void

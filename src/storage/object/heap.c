@@ -18,7 +18,6 @@
  */
 #include "storage/object/heap_state.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 
 #include <string.h>

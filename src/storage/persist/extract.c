@@ -1,7 +1,6 @@
 #include "storage/persist/extract.h"
 
 #include "base/err.h"
-#include "base/memory.h"
 #include "bus/wire.h"
 #include "storage/persist/inspect.h"
 #include "storage/persist/set_format.h"

@@ -5,7 +5,6 @@
  */
 #include "storage/persist/relog.h"
 
-#include "base/memory.h"
 #include "storage/persist/journal.h"
 #include "storage/store/collections/cold_collection.h"
 #include "storage/store/lookup.h"

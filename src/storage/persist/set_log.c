@@ -4,7 +4,6 @@
  */
 #include "storage/persist/set_log.h"
 
-#include "base/err.h"
 #include "base/lock.h"
 #include "base/memory.h"
 #include "storage/log/order.h"

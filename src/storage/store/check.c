@@ -10,7 +10,6 @@
 #include "storage/store/detached.h"
 #include "storage/store/entry.h"
 #include "storage/store/eviction/heat.h"
-#include "storage/store/flush.h"
 #include "storage/store/lookup.h"
 #include "storage/store/reclaim.h"
 #include "storage/store/replicate.h"

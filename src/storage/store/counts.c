@@ -2,7 +2,6 @@
 
 #include "storage/store/merge/receipts.h"
 #include "storage/store/replicate.h"
-#include "storage/store/slot.h"
 #include "storage/store/store.h"
 #include "storage/store/tier.h"
 

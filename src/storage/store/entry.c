@@ -7,7 +7,6 @@
 #include "base/err.h"
 #include "storage/object/codec.h"
 #include "storage/object/pins.h"
-#include "storage/store/clock.h"
 #include "storage/store/compression/plain.h"
 #include "storage/store/counts.h"
 #include "storage/store/eviction/candidates.h"

@@ -1,7 +1,6 @@
 #include "storage/store/entry_copy.h"
 
 #include "base/err.h"
-#include "base/memory.h"
 #include "storage/object/codec.h"
 #include "storage/store/collections/last_edit.h"
 #include "storage/store/counts.h"

@@ -1,6 +1,5 @@
 #include "storage/store/flush.h"
 
-#include "storage/store/clock.h"
 #include "storage/store/collections/collection_merge.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/databases.h"

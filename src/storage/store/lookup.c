@@ -3,7 +3,6 @@
  */
 #include "storage/store/lookup.h"
 
-#include "ring/slot.h"
 #include "storage/store/eviction/heat.h"
 #include "storage/store/slot.h"
 #include "storage/store/store.h"

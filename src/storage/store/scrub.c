@@ -5,7 +5,6 @@
 
 #include "storage/object/codec.h"
 #include "storage/store/entry.h"
-#include "storage/store/flush.h"
 #include "storage/store/lookup.h"
 #include "storage/store/observer.h"
 #include "storage/store/replicate.h"

@@ -9,7 +9,6 @@
  */
 #include "storage/store/stubs.h"
 
-#include "storage/object/checksum.h"
 #include "storage/object/codec.h"
 #include "storage/store/entry.h"
 #include "storage/store/eviction/heat.h"

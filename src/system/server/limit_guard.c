@@ -8,7 +8,6 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "cluster/topology/low_limit.h"
 #include "node/node.h"

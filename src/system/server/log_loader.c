@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
-#include "node/storage/log.h"
 #include "storage/persist/recovery.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/crash.h"

@@ -7,7 +7,6 @@
 #include "system/server/log_setup.h"
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/storage/disk_limit.h"

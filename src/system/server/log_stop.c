@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
-#include "node/storage/log.h"
 #include "system/os/process/clock.h"
 
 enum { PATIENCE_MS = 10 * 1000 }; /* for free space */

@@ -20,7 +20,6 @@
 #include "system/server/seeds.h"
 #include "system/server/tls_setup.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,6 @@
 #include "system/server/seeds.h"
 
 #include "base/err.h"
-#include "base/hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -19,7 +19,6 @@
 #include "node/reports/mistakes.h"
 #include "node/reports/vitals.h"
 #include "node/services/autoscale/scaler.h"
-#include "node/services/settings/feature.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "node/topology_host.h"

@@ -10,7 +10,6 @@
 #include "cluster/replication/log/message.h"
 #include "cluster/replication/repair/changes.h"
 #include "storage/persist/cold_reads.h"
-#include "storage/store/reclaim.h"
 
 enum { HELD_BYTES_MAX = 8 * 1024 * 1024, POLL_MS = 2 };
 

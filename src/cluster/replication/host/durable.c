@@ -5,7 +5,6 @@
  */
 #include "cluster/replication/host/durable.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 #include "cluster/replication/host/check.h"
 #include "storage/log/order.h"

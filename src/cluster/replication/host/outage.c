@@ -1,7 +1,5 @@
 #include "cluster/replication/host/outage.h"
 
-#include "base/err.h"
-
 /* A node sees the quorum return late, after redialling and an election. So half
  * a wait of calm is enough to make the next outage a new one. */
 static void

@@ -9,7 +9,6 @@
 #include "redis/command/acl/requirepass.h"
 #include "redis/command/acl/rules.h"
 #include "redis/command/acl/user_file.h"
-#include "redis/command/collections.h"
 #include "redis/command/key_locks.h"
 
 #define DEFAULT_NAME BYTES_LIT("default")

@@ -2,7 +2,6 @@
  * When keys end. A time is kept as Unix milliseconds; one in the past deletes
  * the key at once.
  */
-#include "base/number.h"
 #include "redis/command/data.h"
 #include "storage/store/collections/collection_view.h"
 

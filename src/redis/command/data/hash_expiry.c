@@ -4,7 +4,6 @@
  * NX and XX of HSETEX are those of Valkey 9.
  */
 #include "base/err.h"
-#include "base/number.h"
 #include "redis/command/data.h"
 #include "redis/command/data/elements.h"
 #include "redis/command/notify.h"

@@ -12,7 +12,6 @@
  */
 #include "base/err.h"
 #include "base/memory.h"
-#include "redis/command/call_stats.h"
 #include "redis/command/collections.h"
 #include "redis/command/families.h"
 #include "redis/command/key_locks.h"

@@ -11,12 +11,10 @@
  */
 #include "redis/command/txn/multi.h"
 
-#include "base/err.h"
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
-#include "redis/command/collections.h"
 #include "redis/command/families.h"
 #include "redis/command/key_locks.h"
 #include "redis/command/outbox.h"

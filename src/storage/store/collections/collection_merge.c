@@ -4,7 +4,6 @@
  */
 #include "storage/store/collections/collection_merge.h"
 
-#include "base/err.h"
 #include "storage/store/collections/cold_collection.h"
 #include "storage/store/collections/collection_changes.h"
 #include "storage/store/collections/collection_entry.h"
@@ -12,7 +11,6 @@
 #include "storage/store/fetch.h"
 #include "storage/store/horizon.h"
 #include "storage/store/lookup.h"
-#include "storage/store/merge/causality.h"
 #include "storage/store/merge/merge.h"
 #include "storage/store/observer.h"
 #include "storage/store/slot.h"

@@ -4,9 +4,7 @@
  */
 #include "storage/store/eviction/evict.h"
 
-#include "base/err.h"
 #include "storage/object/codec.h"
-#include "storage/store/clock.h"
 #include "storage/store/counts.h"
 #include "storage/store/entry.h"
 #include "storage/store/eviction/candidates.h"
@@ -14,7 +12,6 @@
 #include "storage/store/eviction/policy.h"
 #include "storage/store/horizon.h"
 #include "storage/store/lookup.h"
-#include "storage/store/merge/causality.h"
 #include "storage/store/observer.h"
 #include "storage/store/order.h"
 #include "storage/store/replicate.h"
@@ -23,7 +20,6 @@
 #include "storage/store/store.h"
 #include "storage/store/table.h"
 #include "storage/store/tier.h"
-#include "storage/store/tombstone.h"
 
 enum {
     HAND_BUCKETS = 8,   /* buckets looked at under one lock */

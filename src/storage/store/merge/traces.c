@@ -1,7 +1,6 @@
 #include "storage/store/merge/traces.h"
 
 #include "storage/store/collections/cold_collection.h"
-#include "storage/store/collections/collection_entry.h"
 #include "storage/store/eviction/policy.h"
 #include "storage/store/lookup.h"
 #include "storage/store/merge/causality.h"

@@ -27,7 +27,6 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/links/dial_fault.h"
-#include "system/os/process/clock.h"
 
 #include <errno.h>
 #include <string.h>

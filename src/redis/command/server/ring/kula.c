@@ -8,7 +8,6 @@
 #include "redis/command/data/string_inside.h"
 #include "redis/command/server/admin.h"
 
-#include "base/hash.h"
 #include "base/number.h"
 #include "redis/command/server/ring/view.h"
 #include "storage/store/merge/sibling_set.h"

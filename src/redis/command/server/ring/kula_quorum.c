@@ -7,8 +7,6 @@
 #include "redis/command/server/admin.h"
 
 #include "base/log_line.h"
-#include "base/memory.h"
-#include "base/number.h"
 #include "config/policy_name.h"
 #include "storage/store/eviction/policy.h"
 

@@ -1,7 +1,6 @@
 #include "redis/command/server/ring/view_merge.h"
 
 #include "base/ascii.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "redis/resp/count.h"
 

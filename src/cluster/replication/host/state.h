@@ -412,6 +412,13 @@ sets_view(const struct sets *sets, uint64_t id)
     return view != NULL ? view : generation_view(&sets->before, id);
 }
 
+/* The present generation must have a table. */
+static inline const struct set_view *
+sets_slot_view(const struct sets *sets, uint32_t slot)
+{
+    return &sets->present.views[sets->present.table->of_slot[slot]];
+}
+
 /* Iterate from *at = 0 over the running sets of both generations. */
 static inline struct local_set *
 sets_next_local(const struct sets *sets, uint32_t *at)

@@ -485,8 +485,7 @@ static bool
 needs_traces(void *context, uint32_t slot)
 {
     const struct sets *sets = context;
-    const struct set_view *view =
-        &sets->present.views[sets->present.table->of_slot[slot]];
+    const struct set_view *view = sets_slot_view(sets, slot);
     uint64_t term = view->primary != RING_NOBODY ? view->tenure : 0;
 
     if (set_view_acting(view) != RING_NOBODY)

@@ -28,12 +28,6 @@ slot_count(const struct sets *sets)
     return store_slot_count(sets->config.store);
 }
 
-static const struct set_view *
-view_of(const struct sets *sets, uint32_t slot)
-{
-    return &sets->present.views[sets->present.table->of_slot[slot]];
-}
-
 static bool
 is_reachable(struct sets *sets, uint32_t node)
 {
@@ -159,9 +153,10 @@ own_writes_locate(struct sets *sets, uint32_t slot)
         if (lacks_members(sets, slot)) {
             if (is_near) return OWN_WRITES_AT_STANDIN;
             /* The command takes the write's path, through a stand-in. */
-            if (!(view_of(sets, slot)->published & SLOT_IS_ORDERED)) continue;
+            if (!(sets_slot_view(sets, slot)->published & SLOT_IS_ORDERED))
+                continue;
         }
-        if (set_view_acting(view_of(sets, slot)) == holder->node) {
+        if (set_view_acting(sets_slot_view(sets, slot)) == holder->node) {
             if (place != OWN_WRITES_PENDING) place = holder->node;
             continue;
         }
@@ -202,7 +197,7 @@ own_writes_answer(struct sets *sets, uint16_t node,
     /* Until this node finds the primary too, it would use a fork that lacks
      * the committed writes. The question is repeated. */
     if (answer->copies > 0 &&
-        !(view_of(sets, slot)->published & SLOT_IS_ORDERED))
+        !(sets_slot_view(sets, slot)->published & SLOT_IS_ORDERED))
         return;
     /* Readers take no lock, so the slot must not be unmarked in between. */
     if (answer->term != RING_NOBODY)
@@ -219,7 +214,7 @@ give_up(struct sets *sets, struct write_holder *holder,
                      "replica sets: a node has not delivered writes that were "
                      "made without a quorum; reads here may miss them for now");
     for (uint32_t slot = 0; slot < slot_count(sets); slot++) {
-        if (view_of(sets, slot) == view) unmark(sets, holder, slot);
+        if (sets_slot_view(sets, slot) == view) unmark(sets, holder, slot);
     }
 }
 
@@ -232,7 +227,7 @@ age_questions(struct sets *sets, struct write_holder *holder)
         const struct set_view *view;
 
         if (holder->states[slot] < ASKED) continue;
-        view = view_of(sets, slot);
+        view = sets_slot_view(sets, slot);
         holder->has_questions = true;
         if (view->outage.is_waiting) continue;
         if (set_view_acting(view) == holder->node) {

@@ -100,8 +100,7 @@ executor_of(struct sets *sets, uint32_t slot, uint32_t copies)
 static bool
 is_blind(const struct sets *sets, uint32_t slot)
 {
-    const struct set_view *view =
-        &sets->present.views[sets->present.table->of_slot[slot]];
+    const struct set_view *view = sets_slot_view(sets, slot);
 
     return set_view_acting(view) != RING_NOBODY && view->is_blind;
 }
@@ -134,8 +133,7 @@ target_of_keys(void *context, uint32_t slot)
 {
     struct sets *sets = context;
     const struct generation *before = &sets->before;
-    const struct set_view *view =
-        &sets->present.views[sets->present.table->of_slot[slot]];
+    const struct set_view *view = sets_slot_view(sets, slot);
     const struct local_set *local = view->local;
     struct delivery_target target = executor_of(sets, slot,
                                                 sets->sloppy.keys.copies),

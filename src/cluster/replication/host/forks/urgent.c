@@ -99,18 +99,12 @@ urgent_answer(struct sets *sets, const struct cells_message *answer)
     delivery_answer(&urgent->hints, answer, sets->time.now_ms);
 }
 
-static const struct set_view *
-view_of(const struct sets *sets, uint32_t slot)
-{
-    return &sets->present.views[sets->present.table->of_slot[slot]];
-}
-
 /* Return true if the slot's writes have committed, or are at *acting. */
 static bool
 is_delivered(const struct sets *sets, uint32_t slot, uint32_t *acting)
 {
     const struct urgent *urgent = &sets->sloppy.urgent;
-    const struct set_view *view = view_of(sets, slot);
+    const struct set_view *view = sets_slot_view(sets, slot);
 
     *acting = RING_NOBODY;
     if (delivery_is_clean(&urgent->keys, slot) &&
@@ -134,7 +128,7 @@ answer_questions(struct sets *sets)
 
         if (is_delivered(sets, all[i].slot, &acting)) {
             bool has_primary =
-                view_of(sets, all[i].slot)->published & SLOT_IS_ORDERED;
+                sets_slot_view(sets, all[i].slot)->published & SLOT_IS_ORDERED;
 
             sets->sloppy.keys_host.links.send(
                 sets, all[i].node,

@@ -33,7 +33,6 @@ struct counter {
 
 static struct counter counters[COUNTERS_MAX];
 static _Atomic uint32_t counter_next;
-static _Atomic uint64_t peak_bytes;
 static _Thread_local struct counter *mine;
 /* A sum that is known at all times, so that no peak goes unseen. */
 static _Atomic int64_t rough_bytes, rough_peak;
@@ -329,25 +328,13 @@ sum(bool of_bytes)
 uint64_t
 mem_live_bytes(void)
 {
-    uint64_t now = (uint64_t)sum(true);
-
-    if (now > atomic_load_explicit(&peak_bytes, memory_order_relaxed)) {
-        atomic_store_explicit(&peak_bytes, now, memory_order_relaxed);
-    }
-    return now;
+    return (uint64_t)sum(true);
 }
 
 uint64_t
 mem_live_count(void)
 {
     return (uint64_t)sum(false);
-}
-
-uint64_t
-mem_peak_bytes(void)
-{
-    (void)mem_live_bytes();
-    return atomic_load_explicit(&peak_bytes, memory_order_relaxed);
 }
 
 uint64_t

@@ -54,8 +54,6 @@ size_t mem_good_size(size_t size);
 /* Bytes in live blocks, rounded as the allocator rounds them. */
 uint64_t mem_live_bytes(void);
 uint64_t mem_live_count(void);
-/* The largest mem_live_bytes() that anybody has seen. */
-uint64_t mem_peak_bytes(void);
 /* Return about how far the live bytes are below their peak since the last call.
  * The allocator probably keeps that much resident. For one caller only. */
 uint64_t mem_take_fall(void);

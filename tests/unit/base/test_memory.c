@@ -111,16 +111,6 @@ CASE(memory, freeing_null_does_nothing)
     mem_free(NULL);
 }
 
-CASE(memory, the_peak_stays_when_memory_goes)
-{
-    void *block = mem_must(1 << 20);
-    uint64_t peak = mem_peak_bytes();
-
-    mem_free(block);
-    cr_expect(ge(u64, peak, 1 << 20));
-    cr_expect(ge(u64, mem_peak_bytes(), peak));
-}
-
 CASE(memory, an_array_grows_and_keeps_its_elements)
 {
     uint32_t *array = NULL, i;

@@ -18,20 +18,21 @@ enum {
     DETECTION_MS = 30 * 1000, /* ten times the default node-timeout-ms */
 };
 
-/* The first `nodes` words name nodes. */
+/* The first `nodes` words name nodes, and the first `drained` of those give
+ * their data to others. */
 static const struct syntax {
     const char *verb;
-    uint32_t words_min, words_max, nodes;
+    uint32_t words_min, words_max, nodes, drained;
 } syntaxes[] = {
-    {"leave", 1, UINT32_MAX, UINT32_MAX},
-    {"remove", 1, UINT32_MAX, UINT32_MAX},
-    {"promote", 1, UINT32_MAX, UINT32_MAX},
-    {"retire", 1, UINT32_MAX, UINT32_MAX},
-    {"replace", 2, 2, 2},
-    {"weight", 2, 2, 1},
-    {"replicas", 1, 1, 0},
-    {"jobs", 1, 1, 0},
-    {"rebalance", 0, 0, 0},
+    {"leave", 1, UINT32_MAX, UINT32_MAX, UINT32_MAX},
+    {"remove", 1, UINT32_MAX, UINT32_MAX, 0},
+    {"promote", 1, UINT32_MAX, UINT32_MAX, 0},
+    {"retire", 1, UINT32_MAX, UINT32_MAX, UINT32_MAX},
+    {"replace", 2, 2, 2, 1},
+    {"weight", 2, 2, 1, 0},
+    {"replicas", 1, 1, 0, 0},
+    {"jobs", 1, 1, 0, 0},
+    {"rebalance", 0, 0, 0, 0},
 };
 
 enum outcome { PLANNED, STARTED, FINISHED, TIMED_OUT, CANCELLED };
@@ -199,7 +200,7 @@ is_below_level_5(const struct ctl *ctl)
     return is_below;
 }
 
-/* The server refuses to replace a node that is silent but still counts as up.
+/* The server refuses to drain a node that is silent but still counts as up.
  * Wait until that node answers again, or its failure is detected. */
 static void
 await_detection(const struct ctl *ctl, struct gathered *old)
@@ -251,8 +252,7 @@ make_plan(struct change *change, const struct syntax *syntax)
         if (i < syntax->nodes) {
             node = gather_find(&change->members, ctl, ctl->words[i]);
             if (node == NULL) return CTL_USAGE;
-            if (i == 0 && strcmp(syntax->verb, "replace") == 0)
-                await_detection(ctl, node);
+            if (i < syntax->drained) await_detection(ctl, node);
         }
         words[count++] =
             node != NULL ? value_text(node->row, "id") : ctl->words[i];

@@ -202,13 +202,15 @@ def test_replace_waits_until_a_failure_is_detected(start_ring, failure):
     words = "replace", old.id(), spare.id()
     getattr(old, failure)()
 
-    def is_refused(verb):
+    def is_refused(*change):
         with pytest.raises(redis.ResponseError, match="is not DOWN yet"):
-            first.call("KULA.TOPOLOGY", verb, *words)
+            first.call("KULA.TOPOLOGY", *change)
         return True
 
-    wait_for(lambda: is_refused("PLAN"), errors=pytest.fail.Exception)
-    assert is_refused("APPLY")
+    wait_for(lambda: is_refused("PLAN", *words), errors=pytest.fail.Exception)
+    assert is_refused("APPLY", *words)
+    assert is_refused("APPLY", "LEAVE", spare.id(), words[1])
+    assert is_refused("APPLY", "FORCE", "RETIRE", words[1])
     with subprocess.Popen([CTL, "-p", str(first.port), *words, "--yes", WAIT],
                           text=True, stderr=subprocess.PIPE) as replace:
         assert "waiting: node" in replace.stderr.readline()

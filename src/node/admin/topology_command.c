@@ -385,17 +385,24 @@ put_plan(struct reply *reply, const struct ring *ring,
 }
 
 /* A node that has just stopped is still UP, so the plan would drain it. The
- * change would then wait for that node for ever. */
-static bool
-replaces_silent_node(const struct ring *ring,
-                     const struct topology_request *request)
+ * change would then wait for that node for ever. Return its number, or 0. */
+static uint32_t
+find_silent_source(const struct ring *ring,
+                   const struct topology_request *request)
 {
-    struct member_view old;
+    bool drains_all =
+        request->kind == TOPOLOGY_LEAVE || request->kind == TOPOLOGY_RETIRE;
+    uint32_t count =
+        drains_all ? request->node_count : request->kind == TOPOLOGY_REPLACE;
+    struct member_view view;
 
-    return request->kind == TOPOLOGY_REPLACE &&
-           members_by_number(ring_members(ring), request->nodes[0], &old) &&
-           old.health == MEMBER_UP && !old.is_self &&
-           !(ring_view_health(ring_view(ring), old.number) & PEER_REACHABLE);
+    for (uint32_t i = 0; i < count; i++) {
+        if (members_by_number(ring_members(ring), request->nodes[i], &view) &&
+            view.health == MEMBER_UP && !view.is_self &&
+            !(ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE))
+            return view.number;
+    }
+    return 0;
 }
 
 static void
@@ -404,7 +411,7 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
     struct topology_request request = {.source = TOPOLOGY_OPERATOR};
     char why[TOPOLOGY_TEXT_BYTES];
     struct layout *plan;
-    uint32_t at, i;
+    uint32_t at, silent, i;
     const char *error = parse_change(call, &request, &at);
 
     if (error != NULL) {
@@ -416,11 +423,12 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
                         &request.nodes[i]))
             return;
     }
-    if (replaces_silent_node(ring, &request)) {
+    silent = find_silent_source(ring, &request);
+    if (silent != 0) {
         reply_errorf(call->reply,
                      "ERR node %u does not answer, but is not DOWN yet; try "
                      "again when it is DOWN, or ask a node that reaches it",
-                     request.nodes[0]);
+                     silent);
         return;
     }
     plan = topology_plan(ring_topology(ring), &request, why);

@@ -425,10 +425,11 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
     }
     silent = find_silent_source(ring, &request);
     if (silent != 0) {
-        reply_errorf(call->reply,
-                     "ERR node %u does not answer, but is not DOWN yet; try "
-                     "again when it is DOWN, or ask a node that reaches it",
-                     silent);
+        reply_errorf(
+            call->reply,
+            "ERR node %u does not answer, but is not DOWN yet; wait "
+            "until it answers or is DOWN, or ask a node that reaches it",
+            silent);
         return;
     }
     plan = topology_plan(ring_topology(ring), &request, why);

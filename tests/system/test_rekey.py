@@ -175,7 +175,8 @@ def test_finish_refuses_until_all_nodes_have_the_file(
     if user != "app":  # a user's password spreads from any node
         assert f"({reader.localize(HOSTS[2])}:" in refusal()
     reader.deploy()
-    assert "Dropped" in ctl("rekey shop --finish")
+    said = ctl("rekey shop --finish")
+    assert "Dropped" in said and ("Restart any node" in said) == (not user)
     assert "nothing old" in ctl("rekey shop --finish")
 
     # The finished file is not deployed, and a host is down for the next rekey.

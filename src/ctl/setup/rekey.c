@@ -245,6 +245,7 @@ finish(struct rekey *rekey)
 {
     struct folder *folder = &rekey->folder;
     struct buf ca = {0};
+    bool has_new_secret;
     int code;
 
     if (edit_lines(rekey, has_lost_password) > 0)
@@ -270,14 +271,19 @@ finish(struct rekey *rekey)
     buf_deinit(&ca);
     if (code != CTL_OK) return code;
     (void)edit_lines(rekey, remove_old_password_file);
-    (void)unlinkat(folder->fd, CA_FILE FOLDER_OLD, 0);
+    has_new_secret = unlinkat(folder->fd, CA_FILE FOLDER_OLD, 0) == 0;
     (void)unlinkat(folder->fd, RING_FILE FOLDER_OLD, 0);
     buf_must_printf(&rekey->outcome.done,
-                    "Dropped everything old from %s. The nodes accept it until "
-                    "they reload.\n",
+                    "Dropped everything old from %s. Old logins work until "
+                    "the nodes reload.\n",
                     folder->path);
     buf_must_printf(&rekey->outcome.steps,
                     "For each host: " JOIN_AND_RELOAD "\n", folder->path);
+    if (has_new_secret)
+        buf_must_printf(
+            &rekey->outcome.steps,
+            "Restart any node that 'kula-ctl status' names. Only "
+            "that ends the old ring secret and open connections.\n");
     return CTL_OK;
 }
 

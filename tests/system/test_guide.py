@@ -11,6 +11,7 @@ import re
 import signal
 import ssl
 import subprocess
+import textwrap
 import urllib.request
 
 import pytest
@@ -313,6 +314,7 @@ def test_five_unedited_commands_on_hosts_of_their_own():
         pytest.skip("needs root and network namespaces")
     five = block_of("Configure the ring") + block_of("Start the ring")
     assert five.count("\n") == 5
+    assert textwrap.indent(five, "    ") in (TOP / "README").read_text()
     done = run("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child",
                "--mount-proc", TOP / "tests/system/guide_network",
                SERVER.parent, five + """

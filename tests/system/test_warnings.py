@@ -147,9 +147,10 @@ def test_the_headline_tells_an_outage_from_a_lost_copy(start_ring):
     ring[2].kill()
     await_headline(r"no command fails; node \d \S+ is DOWN")
     ring[1].kill()
+    # While the second node still counts as up, its error is all that is known.
     text = await_headline(
         r"reads and writes fail on all keys; nodes \d and \d do not answer\n"
-        ".*make sure that they are stopped.*--force")
+        ".*make sure that they are stopped.*--force.* SUSPECT ")
     assert "Cannot connect" not in text and "Connection refused" not in text
     # Slots stay dirty only if the second kill interrupts a failover.
     assert len([line for line in text.splitlines()

@@ -15,7 +15,8 @@ enum {
     FEATURE_LEVEL_9 = 9,         /* release 0.7 */
     FEATURE_LEVEL_10 = 10,       /* release 0.8 */
     FEATURE_LEVEL_11 = 11,       /* release 0.9 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_11,
+    FEATURE_LEVEL_12 = 12,       /* release 1.0 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_12,
 };
 
 #endif

@@ -21,8 +21,8 @@ import pytest
 from harness import TIMEOUT, TOP, pairs, run
 from servers import BUILD
 
-LATEST = "40ba82b0"  # release 0.8
-HIGHEST_LEVEL = 11
+LATEST = "fcb27f35"  # release 0.9
+HIGHEST_LEVEL = 12
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""

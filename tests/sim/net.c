@@ -65,7 +65,8 @@ struct conn {
 struct net {
     struct conn **conns; /* owned; NULL: free */
     uint32_t room;
-    uint64_t made;
+    uint32_t end; /* no connection has had this place, or a later one */
+    uint64_t made, sent_bytes;
     bool is_cut[SIM_NODES_MAX][SIM_NODES_MAX];
     int64_t delay_ms[SIM_NODES_MAX][SIM_NODES_MAX];
     int64_t bytes_per_ms[SIM_NODES_MAX][SIM_NODES_MAX];
@@ -160,6 +161,7 @@ conn_new(struct net *net)
     ASSERT(i < net->room);
     conn->id = ++net->made * net->room + i;
     net->conns[i] = conn;
+    if (i == net->end) net->end++;
     return conn;
 }
 
@@ -251,6 +253,7 @@ add_piece(struct sim *sim, struct side *to, struct bytes bytes)
     *piece = (struct piece){.ready_ms = at_ms};
     buf_must_add(&piece->bytes, bytes.data, bytes.size);
     to->bytes_coming += bytes.size;
+    sim->net->sent_bytes += bytes.size;
     push(sim, to, EVENT_BUS_ARRIVES, at_ms);
 }
 
@@ -342,7 +345,7 @@ net_answer_busy(struct sim *sim, uint32_t node, uint32_t workers,
     struct net *net = sim->net;
     uint32_t i, k;
 
-    for (i = 0; i < net->room; i++) {
+    for (i = 0; i < net->end; i++) {
         for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
             struct side *side = &net->conns[i]->sides[k];
 
@@ -579,7 +582,7 @@ net_node_gone(struct sim *sim, uint32_t node, bool silent)
     struct net *net = sim->net;
     uint32_t i = 0, k, room = net->room;
 
-    while (i < net->room) {
+    while (i < net->end) {
         for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
             struct side *side = &net->conns[i]->sides[k];
             struct side *other = other_of(side);
@@ -617,7 +620,7 @@ sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool cut)
     if (net->is_cut[from][to] == cut) return;
     net->is_cut[from][to] = cut;
     if (cut) return;
-    for (i = 0; i < net->room; i++) {
+    for (i = 0; i < net->end; i++) {
         for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
             struct side *side = &net->conns[i]->sides[k];
 
@@ -673,7 +676,7 @@ sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
     struct net *net = sim->net;
     uint32_t i, k;
 
-    for (i = 0; i < net->room; i++) {
+    for (i = 0; i < net->end; i++) {
         for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
             struct side *from = &net->conns[i]->sides[k], *to = other_of(from);
 
@@ -756,4 +759,10 @@ size_t
 sim_unsent_most(const struct sim *sim)
 {
     return sim->net->unsent_most;
+}
+
+uint64_t
+sim_bus_bytes(const struct sim *sim)
+{
+    return sim->net->sent_bytes;
 }

@@ -725,3 +725,16 @@ sim_run(struct sim *sim, int64_t until_ms)
     sim->now_ms = until_ms;
     return sim->heap_count > 0;
 }
+
+void
+sim_skip(struct sim *sim, int64_t ms)
+{
+    ASSERT(!sim->is_running && ms >= 0);
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        sim_finish_turns(sim, i);
+        sim->nodes[i].offset_ms -= ms * sim->nodes[i].drift_ppm / 1000000;
+    }
+    for (size_t i = 0; i < sim->heap_count; i++)
+        sim->heap[i].at_ms += ms;
+    sim->now_ms += ms;
+}

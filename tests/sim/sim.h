@@ -95,6 +95,7 @@ sim_seed_compresses(uint64_t seed)
 
 struct sim;
 struct sim_conn;
+struct sim_files;
 
 /* Called when bytes for a client arrive; `bytes` is borrowed. No bytes: the
  * node has closed the connection. */
@@ -156,6 +157,10 @@ sim_run_for(struct sim *sim, int64_t ms)
     return sim_run(sim, sim_now_ms(sim) + ms);
 }
 
+/* All clocks move on by `ms` at once, and nothing happens meanwhile. Nodes see
+ * that as a freeze of the whole ring. Hosts' clocks do not drift in it. */
+void sim_skip(struct sim *sim, int64_t ms);
+
 /* ---- faults ---- */
 
 /* A node that is down starts with the files it saved and no memory. */
@@ -177,6 +182,13 @@ uint64_t sim_life(const struct sim *sim, uint32_t node); /* counts starts */
 uint64_t sim_losses(const struct sim *sim, uint32_t node);
 /* Forgets the node's files, too: it will be another node. While down. */
 void sim_wipe(struct sim *sim, uint32_t node);
+/* Like sim_wipe(), but return the node's identity, files and commit log. */
+struct sim_files *sim_take_files(struct sim *sim, uint32_t node);
+/* Give those to any node that is down, in place of its own. Frees `files`. */
+void sim_put_files(struct sim *sim, uint32_t node, struct sim_files *files);
+/* What the node has last saved in that file; borrowed. */
+struct bytes sim_file(const struct sim *sim, uint32_t node,
+                      enum node_file file);
 /* `to`, which is down, gets a copy of the files that `from` has now: it will be
  * a node with the same id, and a later life of it. */
 void sim_copy(struct sim *sim, uint32_t from, uint32_t to);
@@ -229,6 +241,8 @@ void sim_reset_between(struct sim *sim, uint32_t a, uint32_t b);
 void sim_be_noisy(struct sim *sim);
 /* The largest backlog that any link between nodes had. */
 size_t sim_unsent_most(const struct sim *sim);
+/* All bytes that nodes have sent to each other. */
+uint64_t sim_bus_bytes(const struct sim *sim);
 
 struct log *sim_log(struct sim *sim, uint32_t node); /* NULL: none */
 struct disk *sim_disk(struct sim *sim, uint32_t node);

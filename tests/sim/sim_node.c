@@ -536,6 +536,54 @@ sim_wipe(struct sim *sim, uint32_t index)
         node->files[i].used = 0;
 }
 
+struct sim_files {
+    struct node_id id;
+    bool has_id;
+    struct buf files[FILES]; /* owned */
+    struct disk *disk;       /* owned; NULL: none */
+    uint64_t reboots;
+};
+
+struct sim_files *
+sim_take_files(struct sim *sim, uint32_t index)
+{
+    struct sim_files *taken = mem_must_zero(sizeof(*taken));
+    struct sim_node *node = &sim->nodes[index];
+
+    taken->id = node->id;
+    taken->has_id = node->has_id;
+    memcpy(taken->files, node->files, sizeof(node->files));
+    memset(node->files, 0, sizeof(node->files));
+    taken->disk = node->log.disk;
+    taken->reboots = node->log.reboots;
+    node->log.disk = NULL;
+    sim_wipe(sim, index);
+    return taken;
+}
+
+void
+sim_put_files(struct sim *sim, uint32_t index, struct sim_files *files)
+{
+    struct sim_node *node = &sim->nodes[index];
+
+    sim_wipe(sim, index);
+    node->id = files->id;
+    node->has_id = files->has_id;
+    for (uint32_t i = 0; i < FILES; i++) {
+        buf_deinit(&node->files[i]);
+        node->files[i] = files->files[i];
+    }
+    node->log.disk = files->disk;
+    node->log.reboots = files->reboots;
+    mem_free(files);
+}
+
+struct bytes
+sim_file(const struct sim *sim, uint32_t index, enum node_file file)
+{
+    return buf_bytes(&sim->nodes[index].files[file]);
+}
+
 void
 sim_copy(struct sim *sim, uint32_t from, uint32_t to)
 {

@@ -332,7 +332,21 @@ def test_passwords_and_users(start_sentinel):
     assert wire.call("HELLO", 3).startswith("-NOAUTH")
     assert pairs(wire.call("HELLO", 3, "AUTH", "default", "own"))["proto"] == 3
     node.call("CONFIG", "SET", "sentinel-requirepass", "")
-    assert admits() and admits("data") and not admits("wrong")
+    assert admits() and admits("data") and not admits("app", "wrong")
+
+
+def test_open_port_ignores_a_needless_password(start_sentinel):
+    node = start_sentinel()
+    node.call("CONFIG", "SET", "requirepass", "data")
+    node.client_options = {"password": "data"}
+    wire = Wire(node.sentinel_port)
+    assert "without any password configured" in wire.call("AUTH", "other")
+    assert wire.call("AUTH", "default", "other") == "OK"
+    assert pairs(wire.call("HELLO", 2, "AUTH", "default", "other"))["proto"] == 2
+    assert node.info()["acl_access_denied_auth"] == 3
+    node.call("CONFIG", "SET", "sentinel-requirepass", "own")
+    assert wire.call("SENTINEL", "MASTERS").startswith("-NOAUTH")
+    assert wire.call("AUTH", "default", "other").startswith("-WRONGPASS")
 
 
 def test_tls_and_master_names(make_node, authority):

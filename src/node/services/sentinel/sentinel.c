@@ -63,6 +63,15 @@ is_admitted(const struct cmd_call *call)
             login_has_default_password(call->env->shared));
 }
 
+/* Many clients send the data port's password here too, which Redis's open
+ * Sentinel tolerates. A wrong one logs nobody in, so it does not admit the
+ * connection once the port has a password. */
+static bool
+is_needless(const struct cmd_call *call, struct bytes user)
+{
+    return is_default_user(user) && is_password(call, BYTES_LIT(""));
+}
+
 /* Replies on failure. */
 static bool
 log_in(struct cmd_call *call, struct bytes user, struct bytes password)
@@ -70,6 +79,10 @@ log_in(struct cmd_call *call, struct bytes user, struct bytes password)
     if (is_default_user(user) && password.size > 0 &&
         is_password(call, password)) {
         call->client->sentinel->has_password = true;
+        return true;
+    }
+    if (is_needless(call, user)) {
+        (void)login_try(call, user, password);
         return true;
     }
     if (!login_with_password(call, user, password)) return false;
@@ -82,11 +95,18 @@ log_in(struct cmd_call *call, struct bytes user, struct bytes password)
 static void
 run_auth(struct cmd_call *call, struct directory *directory)
 {
+    bool has_user = call->arg_count == 3;
+    struct bytes user = has_user ? call->args[1] : BYTES_LIT("default");
+    struct bytes password = call->args[call->arg_count - 1];
+
     (void)directory;
-    if (log_in(call,
-               call->arg_count == 3 ? call->args[1] : BYTES_LIT("default"),
-               call->args[call->arg_count - 1]))
+    if (has_user || !is_needless(call, user)) {
+        if (log_in(call, user, password)) reply_ok(call->reply);
+    } else if (login_try(call, user, password) == NULL) {
         reply_ok(call->reply);
+    } else {
+        reply_error(call->reply, LOGIN_NEEDLESS_TEXT);
+    }
 }
 
 static void

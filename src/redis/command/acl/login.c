@@ -1,6 +1,7 @@
 #include "redis/command/acl/login.h"
 
 #include "base/hash.h"
+#include "base/memory.h"
 #include "redis/command/acl/check.h"
 #include "redis/command/acl/denials.h"
 #include "redis/command/acl/requirepass.h"
@@ -132,17 +133,6 @@ accepts(const struct found *found, struct bytes name, struct bytes password)
                                password);
 }
 
-bool
-login_accepts(struct cmd_shared *shared, struct bytes name,
-              struct bytes password)
-{
-    struct found found = find(shared, name);
-    bool is_accepted = accepts(&found, name, password);
-
-    user_release(found.user);
-    return is_accepted;
-}
-
 /* Return true if the ring may accept a login that this node has to refuse. */
 static bool
 may_learn(const struct cmd_shared *shared, struct found found,
@@ -153,35 +143,97 @@ may_learn(const struct cmd_shared *shared, struct found found,
             atomic_load(&shared->is_loading));
 }
 
-bool
-login_with_password(struct cmd_call *call, struct bytes name,
-                    struct bytes password)
+struct attempt {
+    struct found found;
+    bool is_accepted;
+    bool is_early; /* see may_learn() */
+};
+
+static struct attempt
+try_user(struct cmd_shared *shared, struct bytes name, struct bytes password)
 {
-    struct found found = find(call->env->shared, name);
-    bool is_early = may_learn(call->env->shared, found, name);
+    struct attempt attempt = {.found = find(shared, name)};
+
+    attempt.is_early = may_learn(shared, attempt.found, name);
+    attempt.is_accepted = accepts(&attempt.found, name, password);
+    return attempt;
+}
+
+/* Clients without a name also send "HELLO 3 AUTH default PASSWORD". */
+static struct attempt
+try_with_fallback(struct cmd_shared *shared, struct bytes name,
+                  struct bytes password)
+{
+    struct attempt attempt = try_user(shared, name, password);
+    char *fallback;
+
+    if (attempt.is_accepted || !bytes_equal(name, DEFAULT_NAME)) return attempt;
+    fallback = settings_text(shared->settings, SETTING_AUTH_FALLBACK_USER);
+    if (fallback[0] != '\0') {
+        user_release(attempt.found.user);
+        attempt = try_user(shared, bytes_str(fallback), password);
+        /* Such a user would let every wrong password in. */
+        if (attempt.found.user == NULL || attempt.found.user->is_nopass)
+            attempt.is_accepted = false;
+    }
+    mem_free(fallback);
+    return attempt;
+}
+
+bool
+login_accepts(struct cmd_shared *shared, struct bytes name,
+              struct bytes password)
+{
+    struct attempt attempt = try_with_fallback(shared, name, password);
+
+    user_release(attempt.found.user);
+    return attempt.is_accepted;
+}
+
+bool
+login_is_needless(struct cmd_shared *shared)
+{
+    if (login_has_default_password(shared) ||
+        atomic_load(&shared->users.is_awaited))
+        return false;
+    return login_is_open(shared) ||
+           settings_is_default(shared->settings, SETTING_AUTH_FALLBACK_USER);
+}
+
+const char *
+login_try(struct cmd_call *call, struct bytes name, struct bytes password)
+{
+    struct attempt attempt =
+        try_with_fallback(call->env->shared, name, password);
     bool is_in_multi = call->is_in_exec || (call->client->flags & CLIENT_MULTI);
 
-    if (accepts(&found, name, password)) {
-        bind_user(call->client, found);
-        call->client->password_tag = password_tag(&found);
+    if (attempt.is_accepted) {
+        bind_user(call->client, attempt.found);
+        call->client->password_tag = password_tag(&attempt.found);
         call->client->flags |= CLIENT_AUTHENTICATED;
         call->client->awaits_user = false;
-        return true;
+        return NULL;
     }
-    user_release(found.user);
+    user_release(attempt.found.user);
     /* Clients retry after LOADING, but not after WRONGPASS. */
-    if (is_early) {
-        reply_error(call->reply, LOGIN_LOADING_TEXT);
-        return false;
-    }
+    if (attempt.is_early) return LOGIN_LOADING_TEXT;
     metric_add(&call->env->metrics.auth_failures, 1);
     denials_add(call, &(struct denial_facts){
                           .reason = "auth",
                           .context = is_in_multi ? "multi" : "toplevel",
                           .object = call->args[0],
                           .user = name});
-    reply_error(call->reply, LOGIN_WRONGPASS_TEXT);
-    return false;
+    return LOGIN_WRONGPASS_TEXT;
+}
+
+bool
+login_with_password(struct cmd_call *call, struct bytes name,
+                    struct bytes password)
+{
+    const char *error = login_try(call, name, password);
+
+    if (error != NULL) reply_error(call->reply, error);
+    return error == NULL;
 }
 
 void

@@ -4,7 +4,8 @@
  * A client holds a reference to its user. CLIENT_RESTRICTED is set unless that
  * user may do anything, and sends its commands through permit.h.
  *
- * While the default user is `nopass`, requirepass.h decides its password.
+ * While the default user is `nopass`, requirepass.h decides its password. A
+ * password that it refuses may still log in the user of auth-fallback-user.
  */
 #ifndef REDIS_COMMAND_ACL_LOGIN_H
 #define REDIS_COMMAND_ACL_LOGIN_H
@@ -16,6 +17,10 @@
 
 #define LOGIN_WRONGPASS_TEXT                                                   \
     "WRONGPASS invalid username-password pair or user is disabled."
+
+#define LOGIN_NEEDLESS_TEXT                                                    \
+    "ERR AUTH <password> called without any password configured for the "      \
+    "default user. Are you sure your configuration is correct?"
 
 /* Return true while this node may lack users that its ring has. */
 bool login_is_provisional(const struct cmd_shared *shared);
@@ -30,7 +35,12 @@ bool login_uses_requirepass(struct cmd_shared *shared);
 bool login_is_open(struct cmd_shared *shared);
 /* Make it a client of the default user, logged in if login_is_open(). */
 void login_reset(struct cmd_env *env, struct client *client);
-/* For AUTH and HELLO. On failure, reply and log. */
+/* Return true if AUTH without a name has no password to compare. */
+bool login_is_needless(struct cmd_shared *shared);
+/* Log in and return NULL, or count the failure and return the error's text. */
+const char *login_try(struct cmd_call *call, struct bytes name,
+                      struct bytes password);
+/* The same for AUTH and HELLO, with a reply on failure. */
 bool login_with_password(struct cmd_call *call, struct bytes name,
                          struct bytes password);
 /* Log in without a password, if the user exists and is on. */

@@ -65,12 +65,8 @@ admin_auth(struct cmd_call *call)
         admin_syntax_error(call);
         return;
     }
-    if (!has_user && !login_has_default_password(call->env->shared) &&
-        !atomic_load(&call->env->shared->users.is_awaited)) {
-        reply_error(call->reply,
-                    "ERR AUTH <password> called without any password "
-                    "configured for the default user. Are you sure your "
-                    "configuration is correct?");
+    if (!has_user && login_is_needless(call->env->shared)) {
+        reply_error(call->reply, LOGIN_NEEDLESS_TEXT);
         return;
     }
     if (login_with_password(call, user, call->args[has_user ? 2 : 1])) {

@@ -336,6 +336,20 @@ is_named(const struct gathered *node, const struct ctl *ctl, const char *name)
             number == value_int(node->row, "bus_port"));
 }
 
+static bool
+is_on_host(const struct gathered *node, const struct ctl *ctl, const char *name)
+{
+    struct bytes host = bytes_str(name != NULL ? name : "");
+
+    if (host.size > 2 && name[0] == '[' && name[host.size - 1] == ']')
+        host = bytes_of(name + 1, host.size - 2);
+    if (bytes_is_nocase(host, "localhost") &&
+        !strcmp(host_of(ctl, node->row), "127.0.0.1"))
+        return true;
+    return host.size > 0 && host.size == strlen(host_of(ctl, node->row)) &&
+           strncasecmp(host.data, host_of(ctl, node->row), host.size) == 0;
+}
+
 struct gathered *
 gather_find(const struct gather *gather, const struct ctl *ctl,
             const char *name)
@@ -343,9 +357,14 @@ gather_find(const struct gather *gather, const struct ctl *ctl,
     struct gathered *found = NULL;
     struct buf list = {0};
     uint32_t count = 0;
+    bool is_host = true;
 
+    /* A node-name wins, even if it is also another node's host. */
+    for (uint32_t i = 0; i < gather->count; i++)
+        is_host = is_host && !is_named(&gather->nodes[i], ctl, name);
     for (uint32_t i = 0; i < gather->count; i++) {
-        if (!is_named(&gather->nodes[i], ctl, name)) continue;
+        if (!(is_host ? is_on_host : is_named)(&gather->nodes[i], ctl, name))
+            continue;
         found = &gather->nodes[i];
         count++;
         buf_must_printf(&list, "\n  node %lld at %s, id %s",

@@ -48,8 +48,9 @@ void gather_ask(struct gathered *node, const struct ctl *ctl, int count,
                 const char **words);
 /* Make this the node that later queries contact first. */
 void gather_contact(struct ctl *ctl, const struct gathered *node);
-/* Find a node by number, id, node-name or host:port; a NULL name means the
- * first node. Reports a usage error and returns NULL unless just one matches.
+/* Find a node by number, id, node-name, host:port or host; a NULL name means
+ * the first node. Reports a usage error and returns NULL unless just one
+ * matches.
  */
 struct gathered *gather_find(const struct gather *gather, const struct ctl *ctl,
                              const char *name);

@@ -44,7 +44,8 @@ class Files:
         self.pem = text[text.index("-----BEGIN"):]
         found: dict[str, list[str]] = {}
         for name, value in re.findall(r"^(\w\S*) (.*)", text, re.MULTILINE):
-            if name != "ring-seeds" and (tls or "tls" not in name):
+            if name not in ("ring-seeds", "bus-port") and \
+                    (tls or "tls" not in name):
                 found.setdefault(name, []).append(
                     LOOPBACK if name.endswith("bind") else value)
         self.directives: dict[str, object] = {
@@ -88,6 +89,8 @@ class Files:
         The latter go into the ring file. Once an older server takes part, all
         nodes get certificate files instead, and the directives they know."""
         self.has_ring_file &= knows(server, "ring-file")
+        if not knows(server, "auth-fallback-user"):
+            self.directives.pop("auth-fallback-user", None)
         if self.has_ring_file:
             # Another node may be reading it.
             ring, new = self.folder / "ring", self.folder / "ring.new"

@@ -6,10 +6,10 @@
 #include "base/err.h"
 #include "config/check.h"
 #include "ctl/setup/folder.h"
+#include "ctl/setup/host_address.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
 #include "ctl/setup/ring_copy.h"
-#include "system/os/net/socket.h"
 #include "system/server/seeds.h"
 
 #include <errno.h>
@@ -23,12 +23,14 @@ static const struct {
     const char *name, *rules;
     const char *without_cache; /* further rules */
 } users[] = {
-    {"app", "~* &* +@all -@admin -migrate +role +client|list -flushall",
+    {"app",
+     "~* &* +@all -@admin -migrate +role +client|list +module|list +ft._list "
+     "-flushall",
      " -flushdb"},
     {"backup", "%R~* +kula.backup +kula.status +acl|list +function|list", ""},
     {"metrics",
-     "+info +latency|histogram +slowlog|len +kula.status +kula.hints "
-     "+kula.repair|status +kula.jobs",
+     "+info +client|setname +latency|histogram +latency|latest +slowlog|len "
+     "+kula.status +kula.hints +kula.repair|status +kula.jobs",
      ""},
 };
 
@@ -71,9 +73,8 @@ check_arguments(const struct new_ring *ring)
 {
     const struct ctl *ctl = ring->ctl;
     char why[SETTING_WHY_BYTES];
-    union socket_end address;
 
-    if (socket_parse(ring->name, &address))
+    if (host_address_is_numeric(ring->name))
         return ctl_fail(ctl, CTL_USAGE,
                         "the ring's name comes before its hosts, as in "
                         "'kula-ctl init shop %s'",
@@ -125,7 +126,8 @@ put_members(const struct new_ring *ring, struct buf *out)
 static void
 put_network(const struct new_ring *ring, struct buf *out)
 {
-    const char *all = strchr(ring->host_line.data, ':') ? "* ::*" : "*";
+    /* With "-", a host without IPv6 starts too. */
+    const char *all = strchr(ring->host_line.data, ':') ? "* ::*" : "* -::*";
     bool has_names = ring->ctl->name_count > 0;
 
     buf_must_printf(
@@ -139,17 +141,25 @@ put_network(const struct new_ring *ring, struct buf *out)
         "role-port 9379\n"
         "admin-port 8379\n"
         "admin-bind %s\n"
-        "bus-bind %s\n"
         "tls-auth-clients no\n"
-        "tls-cluster yes\n"
         "admin-tls yes\n"
+        "\n"
+        "# The port for other nodes. It must be the one in ring-seeds.\n"
+        "bus-port %d\n"
+        "bus-bind %s\n"
+        "tls-cluster yes\n"
         "\n"
         "# A node's certificate has its own addresses, and these names of a "
         "proxy or\n"
         "# of the whole ring. A name in a new domain needs 'kula-ctl rekey'.\n"
         "%stls-names %s\n",
-        all, all, has_names ? "" : "# ",
+        all, (int)SEEDS_DEFAULT_PORT, all, has_names ? "" : "# ",
         has_names ? ring->name_line.data : "cache.example.com");
+    if (has_names)
+        buf_must_printf(out, "\n"
+                             "# A stopping node sends no client of that name "
+                             "to another node's own address.\n"
+                             "planned-moves no\n");
 }
 
 static void
@@ -176,6 +186,13 @@ put_logins(const struct new_ring *ring, struct buf *out)
                         users[i].rules,
                         ring->ctl->is_cache ? "" : users[i].without_cache);
     }
+    if (!ring->ctl->is_cache)
+        buf_must_printf(out, "# To let app clear a cache in database 1, end "
+                             "its line with: (db=1 +flushdb)\n");
+    buf_must_printf(out, "\n"
+                         "# The user of programs that send a password without "
+                         "a name.\n"
+                         "auth-fallback-user app\n");
 }
 
 static void
@@ -213,6 +230,10 @@ put_behaviour(bool is_cache, struct buf *out)
         "# Set this if a lone node should still serve a cache, though with "
         "stale values.\n"
         "# sloppy-quorum 1\n"
+        "\n"
+        "# Set this if programs need keyspace events; app cannot turn them "
+        "on.\n"
+        "# notify-keyspace-events KEA\n"
         "\n"
         "# The PEM blocks are the CA with which each node signs its "
         "certificate.\n"

@@ -12,7 +12,6 @@
 #include "ctl/setup/host_address.h"
 #include "ctl/setup/host_server.h"
 #include "ctl/setup/outcome.h"
-#include "system/os/net/socket.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -150,10 +149,39 @@ choose_address(struct join *join)
                    is_given ? join->ctl->address : former);
     mem_free(former);
     if (join->is_first && join->address[0] == '\0')
-        problem = host_address_find(&join->ring, join->address);
+        problem = host_address_find(&join->ring, join->address,
+                                    &join->outcome.warnings);
     if (problem == NULL) return CTL_OK;
     return ctl_fail(join->ctl, CTL_USAGE, "%s; give its address with --address",
                     problem);
+}
+
+/* A first join can still be refused without harm. A later one may bring new
+ * secrets to a ring that has run this way for months. */
+static int
+check_first_bus(const struct join *join)
+{
+    char why[HOST_ADDRESS_WHY_BYTES];
+
+    if (!join->is_first || join->ctl->is_forced ||
+        host_address_check_bus(join->ring.settings, join->address, why))
+        return CTL_OK;
+    return ctl_fail(join->ctl, CTL_REFUSED,
+                    "%s Add --force if this host's kula.conf will set it", why);
+}
+
+/* Judge the installed files, since kula.conf may override the ring's ports. */
+static void
+warn_if_bus_moves(struct join *join)
+{
+    struct settings *installed = settings_new();
+    char path[PATH_ROOM], why[HOST_ADDRESS_WHY_BYTES];
+
+    host_server_load(path_of(join, HOST_FILE, path), installed);
+    if (!host_address_check_bus(installed, join->address, why))
+        buf_must_printf(&join->outcome.warnings, "From its next start, %s\n",
+                        why);
+    settings_free(installed);
 }
 
 /* Keep the present kula.conf under a name that no file has. */
@@ -234,6 +262,7 @@ add_warnings(struct join *join)
     if (join->is_other_ring)
         buf_must_printf(&join->outcome.warnings, MOVE_ADVICE
                         ". With its old data, it cannot join that ring.\n");
+    warn_if_bus_moves(join);
     warn_if_ignored(join, SETTING_RACK, join->zone);
     warn_if_ignored(join, SETTING_ANNOUNCE_ADDRESS, join->ctl->address);
     if (address.size > 0 && !authority_permits(join->ring.authority, address))
@@ -298,6 +327,7 @@ install(struct join *join)
                         "'kula-ctl join zone-a'");
     code = check_same_ring(join);
     if (code == CTL_OK) code = choose_address(join);
+    if (code == CTL_OK) code = check_first_bus(join);
     if (code == CTL_OK)
         code =
             folder_stage(&join->folder, RING_FILE, buf_bytes(&join->ring.text));
@@ -312,10 +342,9 @@ static int
 check_arguments(const struct ctl *ctl, const char *zone)
 {
     char why[SETTING_WHY_BYTES];
-    union socket_end end;
 
     if (ctl->word_count > 1) return ctl_usage(ctl);
-    if (zone != NULL && socket_parse(zone, &end))
+    if (zone != NULL && host_address_is_numeric(zone))
         return ctl_fail(ctl, CTL_USAGE,
                         "join takes this host's zone, not an address "
                         "('kula-ctl help join' has examples)");

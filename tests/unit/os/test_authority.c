@@ -53,6 +53,15 @@ CASE(authority, signs_its_names_and_the_domains_of_its_seeds)
     authority_free(ca);
 }
 
+CASE(authority, a_private_top_level_domain_is_a_domain_of_seeds)
+{
+    struct authority *ca = make("cache.lan", "db1.internal db1.com", NULL);
+
+    cr_expect(permits(ca, "db9.internal"));
+    cr_expect(!permits(ca, "db9.com") && !permits(ca, "db9.lan"));
+    authority_free(ca);
+}
+
 CASE(authority, refuses_what_is_no_name)
 {
     static const char *const words[] = {

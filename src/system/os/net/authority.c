@@ -84,6 +84,23 @@ parent_of(struct bytes name)
     return memchr(parent.data, '.', parent.size) != NULL ? parent : name;
 }
 
+/* No public website has one of these top-level domains. */
+static struct bytes
+domain_of_seed(struct bytes name)
+{
+    static const char *const private_domains[] = {
+        "internal", "local", "localdomain", "lan", "home", "corp"};
+    const char *dot = memchr(name.data, '.', name.size);
+
+    for (size_t i = 0; dot != NULL && i < ARRAY_LEN(private_domains); i++) {
+        struct bytes parent =
+            bytes_of(dot + 1, (size_t)(name.data + name.size - dot - 1));
+
+        if (bytes_is_nocase(parent, private_domains[i])) return parent;
+    }
+    return parent_of(name);
+}
+
 bool
 authority_is_name(struct bytes name)
 {
@@ -134,8 +151,11 @@ add_constraints(struct buf *out, const char *list, bool are_seeds, char *why)
         }
         if (is_address(name)) continue;
         name = without_final_dot(name);
-        add_name(out, "permitted;",
-                 are_seeds || name.data[0] == '*' ? parent_of(name) : name);
+        if (are_seeds)
+            name = domain_of_seed(name);
+        else if (name.data[0] == '*')
+            name = parent_of(name);
+        add_name(out, "permitted;", name);
     }
     return true;
 }

@@ -1,0 +1,127 @@
+"""What init and join make of host names, IPv6, numbered zones, other ports and
+proxies."""
+
+import json
+import re
+import socket
+
+import pytest
+
+from harness import CTL, SERVER, run
+from test_ring_setup import HOSTS, ctl, join, value
+
+# The host 10.0.0.4, in namespaces of its own. $0 is its name.
+AS_NEW_HOST = """
+ip link set lo up
+ip address add 10.0.0.4/32 dev lo
+ip route add 10.0.0.0/24 dev lo src 10.0.0.4
+mount --bind hosts /etc/hosts
+hostname "$0"
+exec "$@"
+"""
+NAMESPACES = "unshare", "--net", "--mount", "--uts"
+
+
+@pytest.fixture(autouse=True)
+def in_scratch(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def ring(tmp_path):
+    ctl(f"init shop {' '.join(HOSTS)}")
+    return tmp_path / "shop/ring"
+
+
+@pytest.mark.parametrize("seed, hostname, records, announced", [
+    ("a.shop.test", "d.shop.test", "10.0.0.4 d.shop.test", "d.shop.test"),
+    ("a.shop.test", "d", "10.0.0.4 d.shop.test", "d.shop.test"),
+    ("a.internal", "d", "10.0.0.4 d.internal", "d.internal"),
+    ("a.shop.test", "vm-17", "10.0.0.4 d.shop.test", "d.shop.test"),
+    # Debian writes this line even if no other host knows the name.
+    ("a.shop.test", "d", "127.0.1.1 d.shop.test d", "10.0.0.4"),
+    ("a.shop.test", "d", "10.0.0.9 d.shop.test", "10.0.0.4"),
+    ("a.shop.test", "d.other.test", "10.0.0.4 d.other.test", "10.0.0.4"),
+    ("10.0.0.1", "d.shop.test", "10.0.0.4 d.shop.test", "10.0.0.4")])
+def test_a_later_host_announces_its_name(tmp_path, seed, hostname, records,
+                                         announced):
+    if run(*NAMESPACES, "ip", "link").returncode != 0:
+        pytest.skip("needs root and network namespaces")
+    (tmp_path / "hosts").write_text(f"10.0.0.1 {seed}\n{records}\n")
+    ctl(f"init shop {seed}")
+    done = run(*NAMESPACES, "sh", "-ec", AS_NEW_HOST, hostname, CTL, "join",
+               "a", "--into", "etc", "--json",
+               input=(tmp_path / "shop/ring").read_text())
+    assert done.returncode == 0, done.stdout + done.stderr
+    told = json.loads(done.stdout)
+    assert told["address"] == announced
+    lacks_name = seed != "10.0.0.1" and announced == "10.0.0.4"
+    assert bool(told["warnings"]) == lacks_name
+
+
+def test_the_bus_and_the_console_listen_on_both_families(ring, make_node):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("needs IPv6")
+    assert value(ring, "admin-bind") == value(ring, "bus-bind")
+    node = make_node("--bus-bind", *value(ring, "bus-bind").split(),
+                     "--ring-secret", value(ring, "ring-secret")).start()
+    for host in "127.0.0.1", "::1":
+        socket.create_connection((host, node.bus_port)).close()
+
+
+def test_a_number_is_a_name_and_no_address(tmp_path):
+    ctl(f"init 2027 {HOSTS[0]}")
+    text = (tmp_path / "2027/ring").read_text()
+    assert "not an address" in join(text, "::1", 2)
+    join(text, "1")
+    assert value(tmp_path / "etc/kula.conf", "rack") == "1"
+
+
+@pytest.mark.parametrize("old, new", [("\nport 0", "\nport 6380"),
+                                      ("tls-port 6379", "tls-port 6380")])
+def test_another_client_port_does_not_move_the_bus(ring, tmp_path, old, new):
+    edited = ring.read_text().replace(old, new)
+    unpinned = edited.replace("\nbus-port 16379", "")  # as 0.9 wrote it
+    advice = "port 16380, but ring-seeds names port 16379. Set 'bus-port 16379'"
+    assert advice in join(unpinned, code=8)
+    assert not list((tmp_path / "etc").iterdir())
+    later_host = "join a --into other --address 127.0.3.4"
+    assert advice in ctl(later_host, 8, input=unpinned)
+    assert advice in ctl(f"{later_host} --force", input=unpinned)
+
+    assert "bus" not in join(edited)
+    assert advice in join(unpinned)
+    with (tmp_path / "etc/kula.conf").open("a") as own:
+        own.write("bus-port 16379\n")
+    assert "bus" not in join(unpinned)
+
+
+def test_clients_of_a_proxy_are_not_moved(ring, tmp_path):
+    ctl(f"init proxied {HOSTS[0]} --name cache.shop.test")
+    assert value(tmp_path / "proxied/ring", "planned-moves") == "no"
+    assert "planned-moves" not in ring.read_text()
+
+
+def test_the_comments_of_a_ring_file_work(ring):
+    text = ring.read_text()
+    rule, = re.findall(r"(?m)^# .*: (\(db=1 .*)", text)
+    text = re.sub(r"(?m)^user app .*", rf"\g<0> {rule}", text)
+    ring.write_text(text.replace("\n# notify-", "\nnotify-"))
+    assert "E" in value(ring, "notify-keyspace-events")
+    assert SERVER.exists()  # or else join would not check the rules
+    join(ring.read_text())
+
+
+def test_a_member_is_named_by_its_host_alone(make_ring):
+    ring = make_ring(3)
+    ring[2].options += ["--announce-address", "127.0.0.7",
+                        "--bind", "127.0.0.1", "127.0.0.7",
+                        "--bus-bind", "127.0.0.1", "127.0.0.7"]
+    ring.start()
+    done = ring[1].ctl("safe-to-stop", "127.0.0.7", "--wait")
+    assert done.returncode == 0 and "127.0.0.7" in done.stdout, done
+    done = ring[1].ctl("leave", "127.0.0.1", "--dry-run")
+    assert done.returncode == 2 and "several members" in done.stderr
+    assert "no member" in ring[1].ctl("leave", "127.0.0.9", "--dry-run").stderr

@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 0.8 open whole. level4_data.py to
-level10_data.py describe them."""
+"""The files of releases 0.2 to 0.9 open whole. level4_data.py to
+level11_data.py describe them."""
 
 import json
 
@@ -11,6 +11,7 @@ import level7_data
 import level8_data
 import level9_data
 import level10_data
+import level11_data
 from harness import wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -19,6 +20,8 @@ from releases import (HIGHEST_LEVEL, finalize, level, restore, restore_ring,
                       unpacked)
 
 EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
+# These share the data and the folders of level4_data.py.
+LARGE_FIXTURES = pytest.mark.parametrize("old", range(4, 11))
 
 
 def only_level(*numbers):
@@ -26,6 +29,9 @@ def only_level(*numbers):
 
 
 def check(node, old, has_rules=True):
+    if old == 11:
+        level11_data.check(node, unpacked("level11"))
+        return
     replies = unpacked(f"level{old}") / "replies/keys.json"
     check_keys(node, json.loads(replies.read_text()))
     check_users_and_functions(node)
@@ -33,7 +39,7 @@ def check(node, old, has_rules=True):
         check_more(node, has_rules)
 
 
-@EVERY_LEVEL
+@LARGE_FIXTURES
 def test_ring_with_undelivered_hints(make_ring, old):
     ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
                      *["--read-quorum", 3] * (old >= 6))
@@ -65,7 +71,7 @@ def test_single_node_keeps_its_level_until_it_is_raised(make_node, old):
 
 
 @pytest.mark.sanitize
-@EVERY_LEVEL
+@LARGE_FIXTURES
 def test_snapshot_of_a_log(make_node, old):
     node = make_node("--appendonly", "yes", *OPTIONS)
     restore(node, f"level{old}", "snapshot")
@@ -181,6 +187,18 @@ def test_ring_that_was_raised_once_before(make_ring, old):
     finalize(ring, old)
     for node in ring:
         level10_data.check_raised(node)
+
+
+@only_level(11)
+def test_ring_whose_last_node_wrote_alone(make_ring, old):
+    ring = make_ring(3, *level11_data.RING_OPTIONS)
+    for node in restore_ring(ring, f"level{old}").start():
+        level11_data.check_ring(node)
+        check(node, old)
+        info = node.info()
+        assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
+    finalize(ring, old)
+    assert ring[1].call("INCRBY", "forked-counter", 1) == 13
 
 
 @only_level(5)

@@ -5,6 +5,9 @@
 #include "sim/stories/story.h"
 #include "support/scaled.h"
 
+#include "base/feature_level.h"
+#include "redis/command/command.h"
+#include "storage/store/compression/compression.h"
 #include "storage/store/replicate.h"
 
 #include <stdio.h>
@@ -244,5 +247,29 @@ CASE(ring_lives, equal_stamps_with_different_values_end_equal_and_are_counted)
         faults += stats.equal_stamps;
     }
     cr_expect(gt(u64, faults, 0));
+    sim_free(sim);
+}
+
+CASE(ring_lives, a_new_node_compresses_in_its_first_tick)
+{
+    enum { VALUE_BYTES = 30000, COUNT = 1300 };
+    struct sim *sim = sim_new(&(struct sim_config){.seed = 1,
+                                                   .nodes = 1,
+                                                   .max_bytes = 32 << 20,
+                                                   .policy = "noeviction",
+                                                   .ring = &SLOPPY});
+    struct buf lines = {0};
+
+    for (uint32_t i = 0; i < COUNT; i++)
+        buf_must_printf(&lines, "SET key%u %0*u\r\n", i, VALUE_BYTES, 0u);
+    buf_must_add(&lines, "", 1);
+    store_compress_cold(sim_store(sim, 0), true);
+    /* The first tick ends by raising the level. */
+    while (!cmd_has_level(node_shared(sim_node(sim, 0)), FEATURE_LEVEL_8))
+        (void)sim_run_for(sim, 1);
+    sim_say(sim, 0, 0, (const char *)lines.data);
+    cr_assert(strstr(sim_hear(sim, 0, 0, COUNT), "OOM") == NULL);
+    SAYS(sim, 0, "DBSIZE", ":1300\r\n");
+    buf_deinit(&lines);
     sim_free(sim);
 }

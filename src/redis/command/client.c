@@ -30,6 +30,13 @@ client_deinit(struct client *client)
     client->name = client->lib_name = client->lib_version = NULL;
 }
 
+bool
+client_uses_library(const struct client *client, const char *name)
+{
+    return client->lib_name != NULL &&
+           strncmp(client->lib_name, name, strlen(name)) == 0;
+}
+
 struct bytes
 client_host(const char *address)
 {

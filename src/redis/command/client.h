@@ -174,6 +174,10 @@ struct client {
 void client_init(struct client *client, uint64_t id, int64_t now_ms);
 void client_deinit(struct client *client);
 
+/* Return true if CLIENT SETINFO has named this library. Only the start of the
+ * name counts, because frameworks append their own. */
+bool client_uses_library(const struct client *client, const char *name);
+
 /* Return the host of "ip:port" or "[v6]:port". */
 struct bytes client_host(const char *address);
 /* Return the host at which this client can reach a node that announces `host`.

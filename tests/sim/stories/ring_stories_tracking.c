@@ -253,6 +253,40 @@ CASE(tracking, another_nodes_restart_names_each_key_once)
     sim_free(sim);
 }
 
+CASE(tracking, redis_py_gets_the_null_instead_of_names)
+{
+    static const char *const names[] = {"redis-py", "redis-py(django-redis_v6)",
+                                        "valkey-py", "Lettuce"};
+    enum { LETTUCE = 3 };
+    struct sim *sim = five_nodes(&SLOPPY, 6);
+    struct peer *peers[ARRAY_LEN(names)];
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        peers[i] = tracker(sim, 0, "");
+        peer_send(peers[i], "CLIENT SETINFO LIB-NAME %s", names[i]);
+        HEARS(peers[i], "OK");
+        read_many(peers[i]);
+    }
+    restart(sim, BYSTANDER);
+    hears_many(peers[LETTUCE], "invalidate");
+    peer_close(peers[LETTUCE]);
+    for (size_t i = 0; i < LETTUCE; i++) {
+        const char *push;
+
+        HEARS(peers[i], "invalidate nil");
+        while ((push = peer_next(peers[i], PROMPT_MS))[0] != '\0')
+            cr_assert(eq(str, (char *)push, "invalidate nil"));
+        ASKS(peers[i], "GET {t}1", "nil");
+    }
+    SAYS(sim, 1, "MSET {t}1 v {t}2 v", "+OK\r\n");
+    for (size_t i = 0; i < LETTUCE; i++) {
+        HEARS(peers[i], "invalidate {t}1");
+        HEARS_NOTHING(peers[i]);
+        peer_close(peers[i]);
+    }
+    sim_free(sim);
+}
+
 /* All names together are more than the output limits. */
 CASE(tracking, names_wait_for_a_slow_reader_or_target)
 {

@@ -53,8 +53,8 @@ is_tls(const struct client *client, const struct settings *settings)
 static bool
 keeps_port(const struct client *client)
 {
-    return client->moves.mode == MOVES_ENDPOINT && client->lib_name != NULL &&
-           strncmp(client->lib_name, "redis-py", 8) == 0;
+    return client->moves.mode == MOVES_ENDPOINT &&
+           client_uses_library(client, "redis-py");
 }
 
 /* Return false if no other node can take the client. */

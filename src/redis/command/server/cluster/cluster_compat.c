@@ -34,14 +34,6 @@ enum { OPENING_PINGS = 2, OPENING_MS = 900 };
 /* Shorter than a TCP segment or a client's write buffer. */
 enum { SHORT_INPUT_BYTES = 1024 };
 
-/* Libraries append their wrapper or language to the name. */
-static bool
-is_library(const struct client *client, const char *name)
-{
-    return client->lib_name != NULL &&
-           strncmp(client->lib_name, name, strlen(name)) == 0;
-}
-
 static bool
 is_upper(char c)
 {
@@ -147,7 +139,7 @@ choose_reload(const struct cmd_call *call, uint32_t slot,
 {
     const struct cmd_shared *shared = call->env->shared;
 
-    if (is_library(call->client, "go-redis")) {
+    if (client_uses_library(call->client, "go-redis")) {
         *reload = RELOAD_AT_MASTER;
         return arrived_alone(call) && claim_slot(shared->shards, slot);
     }
@@ -209,7 +201,8 @@ may_demote_master(const struct cmd_call *call)
     return (client->flags & CLIENT_AT_REPLICA) &&
            (client->flags & CLIENT_READONLY) &&
            !(call->spec->flags & CMD_WRITE) &&
-           (client->lib_name == NULL || is_library(client, "redis-py")) &&
+           (client->lib_name == NULL ||
+            client_uses_library(client, "redis-py")) &&
            has_slots(call->env->shared->shards);
 }
 
@@ -256,15 +249,16 @@ bool
 cluster_compat_resubscribes(const struct cmd_shared *shared,
                             const struct client *client)
 {
-    if (is_library(client, "ioredis")) {
+    if (client_uses_library(client, "ioredis")) {
         return !is_older(client, 6, 0) &&
                (client->name != NULL
                     ? strstr(client->name, "(ssubscriber)") != NULL
                     : client->lib_version == NULL);
     }
-    if (is_library(client, "node-redis")) return !is_older(client, 6, 4);
+    if (client_uses_library(client, "node-redis"))
+        return !is_older(client, 6, 4);
     return cluster_compat_has_replica_port(shared) &&
-           is_library(client, "Glide");
+           client_uses_library(client, "Glide");
 }
 
 bool
@@ -286,7 +280,7 @@ has_zone_replicas(const struct cmd_call *call)
 {
     const struct cmd_shared *shared = call->env->shared;
 
-    return is_library(call->client, "Glide") &&
+    return client_uses_library(call->client, "Glide") &&
            cmd_has_level(shared, FEATURE_LEVEL_6) &&
            settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
 }

@@ -78,7 +78,7 @@ maintenance_command(struct cmd_call *call)
 void
 maintenance_note_change(struct client *client)
 {
-    if (client->moves.mode != MOVES_OFF && client->lib_name != NULL &&
-        strncmp(client->lib_name, "node-redis", 10) == 0)
+    if (client->moves.mode != MOVES_OFF &&
+        client_uses_library(client, "node-redis"))
         client->moves.mode = MOVES_OFF;
 }

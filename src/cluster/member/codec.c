@@ -4,7 +4,7 @@
  */
 #include "cluster/member/inside.h"
 
-enum { LOADS = 3 }; /* in one frame */
+enum { LOADS = 3, LOAD_LOOKS = 16 }; /* in one frame */
 
 uint64_t
 codec_zigzag(uint64_t base, uint64_t value)
@@ -109,7 +109,7 @@ codec_beats(struct members *members)
     uint32_t end = members->number_end, from = 0, at, last = 0, left;
     size_t place = codec_section(&members->out, SECTION_BEATS);
 
-    if (end > BEATS_MAX + 1)
+    if (members->numbered > BEATS_MAX && end > BEATS_MAX + 1)
         from = (uint32_t)rng_below(&members->rng, end - BEATS_MAX);
     left = BEATS_MAX;
     for (at = from; at < end && left > 0;) {
@@ -165,25 +165,19 @@ codec_records(struct members *members, uint32_t *at)
  * first 8 bytes of its id, incarnation, version}. The window's ends are ids,
  * so a row that the sender lacks shows too.
  */
-void
-codec_digest(struct members *members)
+static void
+put_window(struct members *members, uint32_t from, uint32_t to)
 {
     static const struct node_id lowest;
     struct node_id highest;
     struct buf *out = &members->out;
-    uint32_t from = 0, to = members->count, i;
     size_t place = codec_section(out, SECTION_DIGEST);
 
     memset(&highest, 0xff, sizeof(highest));
-    if (members->count > WINDOW_ROWS) {
-        from = (uint32_t)rng_below(&members->rng,
-                                   members->count - WINDOW_ROWS + 1);
-        to = from + WINDOW_ROWS;
-    }
     wire_put_node_id(out, from == 0 ? &lowest : &members->rows[from]->id);
     wire_put_node_id(out, to == members->count ? &highest
                                                : &members->rows[to - 1]->id);
-    for (i = from; i < to; i++) {
+    for (uint32_t i = from; i < to; i++) {
         const struct member *row = members->rows[i];
 
         if (!row->is_listed) continue;
@@ -192,6 +186,27 @@ codec_digest(struct members *members)
         wire_put_varint(out, row->is_removed ? 0 : row->version);
     }
     codec_section_end(out, place);
+}
+
+/* Only live rows change. So for each removed row in the window, one of the live
+ * rows after it gets a window of its own. */
+void
+codec_digest(struct members *members)
+{
+    uint32_t count = members->count, from = 0, to = count, owed = 0;
+
+    if (count > WINDOW_ROWS) {
+        from = (uint32_t)rng_below(&members->rng, count - WINDOW_ROWS + 1);
+        to = from + WINDOW_ROWS;
+    }
+    put_window(members, from, to);
+    for (uint32_t i = from; i < to; i++)
+        owed += members->rows[i]->is_removed;
+    for (uint32_t i = to % count; i != from && owed > 0; i = (i + 1) % count) {
+        if (!rows_is_live(members->rows[i])) continue;
+        put_window(members, i, i + 1);
+        owed--;
+    }
 }
 
 void
@@ -231,10 +246,9 @@ void
 codec_loads(struct members *members)
 {
     size_t place = codec_section(&members->out, SECTION_LOADS);
-    uint32_t left = LOADS, at;
+    uint32_t left = LOADS, looks = LOAD_LOOKS, at;
     uint32_t tries = members->number_end > 0 ? members->number_end - 1 : 0;
 
-    if (tries > 16) tries = 16;
     for (at = 1; at < members->number_end && left > 0; at++) {
         struct member *member = members->by_number[at];
 
@@ -245,12 +259,13 @@ codec_loads(struct members *members)
         left--;
     }
     /* at most one time round, so that nobody is told twice */
-    for (; tries > 0 && left > 0; tries--) {
+    for (; tries > 0 && left > 0 && looks > 0; tries--) {
         struct member *member;
 
         if (++members->load_at >= members->number_end) members->load_at = 1;
         member = members->by_number[members->load_at];
         if (member == NULL || !rows_is_live(member)) continue;
+        looks--;
         if (member->load_version == 0) continue;
         put_load(members, member);
         left--;

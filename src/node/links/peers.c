@@ -14,11 +14,13 @@
  * link of the member that answered; the seed is dialled again while that
  * member has none (another node may live there by then).
  *
- * A peer that members have forgotten is freed when no link points to it.
+ * A removed member stays a peer only while its links drain. It is then freed,
+ * like one that members have forgotten, when no link points to it.
  */
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "cluster/replication/host/sets.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -216,10 +218,33 @@ peer_free(struct bus_peer *peer)
     mem_free(peer);
 }
 
+static bool
+is_draining(const struct bus *bus, const struct bus_peer *peer)
+{
+    for (struct bus_link *link = bus->links; link != NULL; link = link->next)
+        if (link->peer == peer && link->number != 0) return true;
+    return false;
+}
+
+static void
+release_number(struct worker *worker, struct bus_peer *peer)
+{
+    if (worker->index == 0 && peer->number != 0 &&
+        worker->bus->by_number[peer->number] == NULL) {
+        ring_unreachable(worker, peer);
+        sets_reachable(
+            worker->node->ring->sets, peer->number, false,
+            (struct sets_time){worker->env->now_ms, worker->env->wall_ms});
+    }
+    peer->number = 0;
+    peer->is_up = false;
+}
+
 /* Whoever knows the secret may come under ever new ids. */
 static void
-free_forgotten(struct bus *bus)
+free_forgotten(struct worker *worker)
 {
+    struct bus *bus = worker->bus;
     const struct bus_link *link;
     uint32_t kept = 0, i;
 
@@ -227,6 +252,12 @@ free_forgotten(struct bus *bus)
         bus->peers[i]->has_links = false;
     for (link = bus->links; link != NULL; link = link->next)
         if (link->peer != NULL) link->peer->has_links = true;
+    for (i = 0; i < bus->peer_count; i++) {
+        struct bus_peer *peer = bus->peers[i];
+
+        if (peer->is_gone && !is_draining(bus, peer))
+            release_number(worker, peer);
+    }
     for (i = 0; i < bus->peer_count; i++) {
         struct bus_peer *peer = bus->peers[i];
 
@@ -268,27 +299,41 @@ bus_refresh(struct worker *worker)
     }
     ring_leave(worker);
     memset(bus->by_number, 0, sizeof(bus->by_number));
-    for (i = 0; i < bus->peer_count; i++) {
+    for (i = 0; i < bus->peer_count; i++)
         bus->peers[i]->is_forgotten = true;
-        bus->peers[i]->number = 0;
+    for (i = 0; i < size; i++) {
+        struct bus_peer *peer = bus_find(bus, &news[i].id);
+
+        if (peer == NULL) continue;
+        peer->is_forgotten = false;
+        peer->is_gone = news[i].is_gone;
+    }
+    /* Without a row, its number may have another holder already. */
+    for (i = 0; i < bus->peer_count; i++) {
+        struct bus_peer *peer = bus->peers[i];
+
+        if (peer->is_forgotten && peer->number != 0) {
+            peer->is_gone = true;
+            release_number(worker, peer);
+        }
+        peer->is_forgotten |= peer->is_gone;
     }
     for (i = 0; i < size; i++) {
-        struct bus_peer *peer = find_or_add(bus, &news[i].id);
+        struct bus_peer *peer;
 
-        peer->is_forgotten = false;
+        if (news[i].is_gone) continue;
+        peer = find_or_add(bus, &news[i].id);
         peer->number = news[i].number < RING_NUMBERS ? news[i].number : 0;
-        peer->is_gone = news[i].is_gone;
         peer->is_in_other_rack = news[i].is_in_other_rack;
         peer->is_lesser = node_id_compare(&peer->id, self) < 0;
         /* of two with one number the first has it, as in the map */
-        if (peer->number != 0 && !peer->is_gone &&
-            bus->by_number[peer->number] == NULL)
+        if (peer->number != 0 && bus->by_number[peer->number] == NULL)
             bus->by_number[peer->number] = peer;
     }
     mem_free(news);
     /* only now, with all numbers as they are: coord/ may ask for any link */
     bus_announce_all(worker);
-    free_forgotten(bus);
+    free_forgotten(worker);
 }
 
 /* ---- dialling ---- */
@@ -399,6 +444,7 @@ void
 bus_dial_due(struct worker *worker)
 {
     struct bus *bus = worker->bus;
+    bool has_forgotten = false;
     uint32_t i;
 
     if (atomic_load(&worker->node->ring->is_twin)) return;
@@ -409,11 +455,13 @@ bus_dial_due(struct worker *worker)
         }
     }
     for (i = 0; i < bus->peer_count; i++) {
+        has_forgotten |= bus->peers[i]->is_forgotten;
         if (wants_peer(worker, bus->peers[i]) &&
             is_due(worker, &bus->peers[i]->dial)) {
             dial_peer(worker, bus->peers[i]);
         }
     }
+    if (has_forgotten) free_forgotten(worker);
 }
 
 /* The peer's host may have been down when this attempt began, and TCP would try

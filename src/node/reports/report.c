@@ -344,6 +344,14 @@ put_alone(struct report *report)
     report->shares = NULL;
 }
 
+/* A removed member stays in the owner lists until its successor is filled. */
+static bool
+has_departed(const struct report *report, const struct member_view *view)
+{
+    return view->health == MEMBER_REMOVED && !view->is_self &&
+           (report->shares == NULL || report->shares[view->number].owned == 0);
+}
+
 static void
 put_nodes(struct report *report)
 {
@@ -361,6 +369,7 @@ put_nodes(struct report *report)
     lock_take(ring_lock(report->ring));
     for (uint32_t i = 0; members_at(ring_members(report->ring), i, &view);
          i++) {
+        if (has_departed(report, &view)) continue;
         if (is_brief && !view.is_self && view.health == MEMBER_UP &&
             is_reachable(report, &view))
             continue;
@@ -775,6 +784,7 @@ info_members(struct report *report)
     line(report, "ring_nodes_up", counts[MEMBER_UP]);
     line(report, "ring_nodes_suspect", counts[MEMBER_SUSPECT]);
     line(report, "ring_nodes_down", counts[MEMBER_DOWN]);
+    line(report, "ring_nodes_removed", counts[MEMBER_REMOVED]);
     line(report, "ring_nodes_joining", joining);
     line(report, "ring_nodes_on_probation", probation);
     line(report, "ring_nodes_sick", sick);

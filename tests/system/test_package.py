@@ -44,7 +44,7 @@ apt-get update
 $install /root/kula.deb
 kula-server --version
 kula-ctl --version
-$install redis-tools systemd-sysv udev linux-image-cloud-amd64
+$install iproute2 redis-tools systemd-sysv udev linux-image-cloud-amd64
 """
 UNIT = """[Service]
 Type=exec

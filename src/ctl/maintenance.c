@@ -2,7 +2,7 @@
  * The verbs for maintenance: primaries, safe-to-stop and upgrade.
  */
 #include "base/feature_level.h"
-#include "cluster/diagnosis/verdict.h"
+#include "cluster/diagnosis/matcher.h"
 #include "ctl/gather.h"
 #include "ctl/upgrade_prepare.h"
 #include "ctl/wait.h"
@@ -178,7 +178,7 @@ static bool
 has_expired_certificate(const struct ctl *ctl, struct gathered *node)
 {
     gather_ask(node, ctl, 2, (const char *[]){"INFO", "tls"});
-    if (node->answer == NULL) return verdict_is_expiry(node->error);
+    if (node->answer == NULL) return matcher_is_expiry(node->error);
     return value_info_int(node->answer, "tls_cert_expires_in_seconds") < 0;
 }
 

@@ -1,8 +1,6 @@
 #include "cluster/diagnosis/advice.h"
 
-#include "cluster/diagnosis/finding.h"
-
-#include <stdio.h>
+#include "cluster/diagnosis/reported.h"
 
 enum { NAMES_LISTED = 6 };
 
@@ -82,27 +80,59 @@ count_silent(const struct verdict_input *input)
  * node's closed bus port for a mistake. And if several nodes are not running,
  * the fix names them all in one line. */
 static bool
-is_explained_otherwise(const struct verdict_input *input, const char *text)
+is_explained_otherwise(const struct verdict_input *input, struct datum finding)
 {
-    static const char start[] = "Cannot connect to ";
-    char address[sizeof(struct verdict_text)];
+    struct reported reported = reported_finding(finding);
 
-    if (strncmp(text, start, strlen(start)) != 0) return false;
     for (uint32_t i = 0; i < input->count; i++) {
-        struct datum row = input->nodes[i].row;
-        const char *host = datum_text(row, "host");
-
-        (void)snprintf(
-            address, sizeof(address),
-            strchr(host, ':') != NULL ? " at [%s]:%lld:" : " at %s:%lld:", host,
-            (long long)datum_int(row, "bus_port"));
-        if (strstr(text, address) != NULL)
+        if (reported_cannot_dial(&reported, input->nodes[i].row))
             return verdict_is_loading(&input->nodes[i]) ||
                    (verdict_is_silent(&input->nodes[i]) &&
-                    strstr(text, "refused. Start that node") != NULL &&
+                    reported.code == FINDING_PEER_NOT_LISTENING &&
                     count_silent(input) > 1);
     }
     return false;
+}
+
+static void
+add_number(struct buf *numbers, int64_t number)
+{
+    buf_must_add(numbers, &(uint32_t){(uint32_t)number}, sizeof(uint32_t));
+}
+
+/* Pass the advice on with these nodes, and free them. */
+static void
+give(const struct advice_sink *sink, struct advice advice, struct buf *numbers)
+{
+    advice.nodes = (const void *)numbers->data;
+    advice.node_count = numbers->used / sizeof(*advice.nodes);
+    sink->take(sink->self, &advice);
+    buf_deinit(numbers);
+}
+
+static void
+put_finding(const struct verdict_input *input, const struct advice_sink *sink,
+            struct datum finding, struct bytes line)
+{
+    const char *kind = datum_text(finding, "kind");
+    struct datum named = datum_find(finding, "nodes");
+    bool is_of_reporters = datum_count(named) == 0 && is_of_setup(kind);
+    struct buf numbers = {0};
+
+    for (size_t i = 0; i < datum_count(named); i++)
+        add_number(&numbers, named.reader->number(datum_at(named, i).value));
+    for (uint32_t i = 0; is_of_reporters && i < input->count; i++) {
+        if (advice_is_reported(&input->nodes[i], kind,
+                               datum_text(finding, "text")))
+            add_number(&numbers, datum_int(input->nodes[i].row, "number"));
+    }
+    give(sink,
+         (struct advice){.kind = kind,
+                         .code = reported_code_name(finding),
+                         .text = line,
+                         .command = datum_text(finding, "command"),
+                         .finding = finding.value},
+         &numbers);
 }
 
 /* Write one kind of finding: of all nodes, or only of the first. */
@@ -121,7 +151,7 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
             const char *text = datum_text(finding, "text");
 
             if (!datum_is(finding, "kind", kind) ||
-                is_explained_otherwise(input, text) ||
+                is_explained_otherwise(input, finding) ||
                 (is_from_all && is_reported_before(input, node, kind, text)))
                 continue;
             line.used = 0;
@@ -129,8 +159,7 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
                 strcmp(kind, "sick") != 0)
                 put_viewpoint(input, kind, text, &line);
             buf_must_printf(&line, "%s", text);
-            sink->take(sink->self, kind, buf_bytes(&line),
-                       datum_text(finding, "command"), finding.value);
+            put_finding(input, sink, finding, buf_bytes(&line));
         }
     }
     buf_deinit(&line);
@@ -156,21 +185,32 @@ is_loading_unheard(const struct verdict_input *input,
     return verdict_is_loading(node) && !datum_bool(node->row, "loading");
 }
 
+static struct advice
+own_advice(enum finding_code code, struct bytes text)
+{
+    return (struct advice){.kind = finding_kind(code),
+                           .code = finding_name(code),
+                           .text = text,
+                           .command = ""};
+}
+
 /* Write a fix about the nodes that pass the test. Return false if none does. */
 static bool
 put_about(const struct verdict_input *input, const struct advice_sink *sink,
-          node_test *test, const char *before, const char *after)
+          node_test *test, enum finding_code code, const char *before,
+          const char *after)
 {
-    struct buf line = {0};
+    struct buf line = {0}, numbers = {0};
 
     for (uint32_t i = 0; i < input->count; i++) {
-        if (test(input, &input->nodes[i]))
-            buf_must_printf(&line, "%s%s", line.used > 0 ? ", " : before,
-                            verdict_label(input, input->nodes[i].row).text);
+        if (!test(input, &input->nodes[i])) continue;
+        buf_must_printf(&line, "%s%s", line.used > 0 ? ", " : before,
+                        verdict_label(input, input->nodes[i].row).text);
+        add_number(&numbers, datum_int(input->nodes[i].row, "number"));
     }
     if (line.used == 0) return false;
     buf_must_printf(&line, "%s", after);
-    sink->take(sink->self, "fix", buf_bytes(&line), "", NULL);
+    give(sink, own_advice(code, buf_bytes(&line)), &numbers);
     buf_deinit(&line);
     return true;
 }
@@ -181,19 +221,24 @@ put_fix(const struct verdict_input *input, const struct advice_sink *sink)
 {
     if (verdict_is_blind(input)) {
         if (input->count > 1)
-            sink->take(sink->self, "fix",
-                       BYTES_LIT("A loading node does not know the ring's "
-                                 "state. Wait, or ask a node that has loaded."),
-                       "", NULL);
+            give(sink,
+                 own_advice(
+                     FINDING_ASK_LOADED_NODE,
+                     BYTES_LIT("A loading node does not know the ring's "
+                               "state. Wait, or ask a node that has loaded.")),
+                 &(struct buf){0});
     } else if (!put_about(input, sink, verdict_is_cut_off_by_tls,
+                          FINDING_CORRECT_CERTIFICATES,
                           "Running, but cut off by TLS: ",
                           ". Correct the certificates, and send their servers "
                           "SIGHUP.") &&
                !put_about(input, sink, is_running_unheard,
+                          FINDING_RESTORE_NETWORK,
                           "Running, but not heard by the node that was asked: ",
                           ". Wait if a node is starting; otherwise restore the "
                           "network between the bus ports.") &&
-               !put_about(input, sink, is_loading_unheard, "Wait for ",
+               !put_about(input, sink, is_loading_unheard,
+                          FINDING_AWAIT_LOADING, "Wait for ",
                           " to finish loading.")) {
         put_kind(input, sink, "fix", false);
     }

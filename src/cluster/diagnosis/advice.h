@@ -9,10 +9,21 @@
 
 #include "cluster/diagnosis/verdict.h"
 
+/* One line of the merged list. */
+struct advice {
+    const char *kind, *code;
+    /* The numbers of the nodes that it concerns. For a finding about a node's
+     * setup that names no peer, these are the nodes that report it. */
+    const uint32_t *nodes;
+    size_t node_count;
+    struct bytes text;
+    const char *command;
+    const void *finding; /* the original in a node's reply, or NULL */
+};
+
+/* The advice is borrowed for the call. */
 struct advice_sink {
-    /* `finding` is the original in a node's reply, or NULL. */
-    void (*take)(void *self, const char *kind, struct bytes text,
-                 const char *command, const void *finding);
+    void (*take)(void *self, const struct advice *advice);
     void *self;
 };
 

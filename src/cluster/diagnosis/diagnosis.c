@@ -1,9 +1,8 @@
 #include "cluster/diagnosis/diagnosis.h"
 
-#include "base/buf.h"
+#include "cluster/diagnosis/writer.h"
 
 enum {
-    NAMES_LISTED = 6, /* in a sentence; a command has all */
     KEYED = (1 << IMPACT_KEYED_CLASSES) - 1,
     WRITES = KEYED & ~(1 << IMPACT_READS),
 };
@@ -19,138 +18,10 @@ static const struct {
     {"flush", "FLUSHDB and FLUSHALL"},
 };
 
-struct writer {
-    const struct diagnosis_input *input;
-    const struct diagnosis_sink *sink;
-    struct buf text, command;
-};
-
-typedef bool member_test(const struct diagnosis_input *input,
-                         const struct diagnosis_member *member);
-
 const char *
 diagnosis_class_name(enum impact_class which)
 {
     return classes[which].name;
-}
-
-/* ---- words ---- */
-
-static void
-say(struct writer *writer, const char *text)
-{
-    buf_must_add(&writer->text, text, strlen(text));
-}
-
-/* Pass on what has been written, and start the next finding. */
-static void
-emit(struct writer *writer, const char *kind, uint32_t failing, uint32_t slots)
-{
-    struct finding finding = {kind, failing, slots, NULL, NULL};
-    size_t i;
-
-    for (i = 0; i < writer->text.used; i++) {
-        char *c = &writer->text.data[i];
-
-        if (*c < ' ' || *c > '~') *c = '?';
-    }
-    buf_must_add(&writer->text, "", 1);
-    buf_must_add(&writer->command, "", 1);
-    finding.text = writer->text.data;
-    finding.command = writer->command.data;
-    writer->sink->take(writer->sink->self, &finding);
-    buf_deinit(&writer->text);
-    buf_deinit(&writer->command);
-    writer->text = writer->command = (struct buf){0};
-}
-
-/* A part is never rounded to none or all. */
-static void
-say_share(struct writer *writer, uint32_t slots)
-{
-    uint32_t all = ring_map_slot_count(writer->input->map);
-    uint32_t tenths = (uint32_t)max_u64(slots * 1000 / all, 1);
-
-    if (slots == all)
-        say(writer, "all keys");
-    else
-        buf_must_printf(&writer->text, "%u.%u%% of the keys", tenths / 10,
-                        tenths % 10);
-}
-
-static void
-say_separator(struct writer *writer, uint32_t index, uint32_t count)
-{
-    if (index > 0) say(writer, index + 1 == count ? " and " : ", ");
-}
-
-/* Return true if kula-ctl and a shell take the name to mean this member. */
-static bool
-has_usable_name(const struct diagnosis_input *input,
-                const struct diagnosis_member *member)
-{
-    const char *c;
-    bool has_letter = false;
-    uint32_t i;
-
-    for (c = member->name; *c != '\0'; c++) {
-        bool is_letter = (*c | 0x20) >= 'a' && (*c | 0x20) <= 'z';
-
-        if (!is_letter && strchr("0123456789._-", *c) == NULL) return false;
-        has_letter |= is_letter;
-    }
-    for (i = 0; i < input->member_count; i++) {
-        if (&input->members[i] != member &&
-            strcmp(input->members[i].name, member->name) == 0)
-            return false;
-    }
-    return has_letter && member->name[0] != '-';
-}
-
-static void
-say_name(struct writer *writer, const struct diagnosis_member *member)
-{
-    if (has_usable_name(writer->input, member))
-        say(writer, member->name);
-    else if (member->address[0] != '\0')
-        buf_must_printf(&writer->text, "node %u (%s)", member->number,
-                        member->address);
-    else
-        buf_must_printf(&writer->text, "node %u", member->number);
-}
-
-static void
-add_argument(struct writer *writer, const struct diagnosis_member *member)
-{
-    if (has_usable_name(writer->input, member) && !member->has_heir)
-        buf_must_printf(&writer->command, " %s", member->name);
-    else
-        buf_must_printf(&writer->command, " %u", member->number);
-}
-
-static uint32_t
-count_members(const struct diagnosis_input *input, member_test *test)
-{
-    uint32_t count = 0, i;
-
-    for (i = 0; i < input->member_count; i++)
-        count += test(input, &input->members[i]);
-    return count;
-}
-
-static void
-say_names(struct writer *writer, member_test *test)
-{
-    const struct diagnosis_input *input = writer->input;
-    uint32_t count = count_members(input, test), said = 0, i;
-
-    for (i = 0; i < input->member_count && said < NAMES_LISTED; i++) {
-        if (!test(input, &input->members[i])) continue;
-        say_separator(writer, said++, count);
-        say_name(writer, &input->members[i]);
-    }
-    if (said < count)
-        buf_must_printf(&writer->text, " and %u more", count - said);
 }
 
 /* ---- consequences ---- */
@@ -161,13 +32,13 @@ say_classes(struct writer *writer, uint32_t failing)
     uint32_t count = (uint32_t)__builtin_popcount(failing), said = 0, i;
 
     if ((failing & WRITES) == WRITES) {
-        say(writer, failing == WRITES ? "Writes" : "Reads and writes");
+        writer_say(writer, failing == WRITES ? "Writes" : "Reads and writes");
         return;
     }
     for (i = 0; i < IMPACT_KEYED_CLASSES; i++) {
         if (!(failing >> i & 1)) continue;
-        say_separator(writer, said++, count);
-        say(writer, classes[i].text);
+        writer_say_separator(writer, said++, count);
+        writer_say(writer, classes[i].text);
     }
     writer->text.data[0] = (char)(writer->text.data[0] - 'a' + 'A');
 }
@@ -186,10 +57,11 @@ report_failures(struct writer *writer, const struct impact *impact)
             failing |= (uint32_t)(impact->failing[k] == slots) << k;
         done |= failing;
         say_classes(writer, failing);
-        say(writer, " fail on ");
-        say_share(writer, slots);
-        say(writer, ".");
-        emit(writer, "failing", failing, slots);
+        writer_say(writer, " fail on ");
+        writer_say_share(writer, slots);
+        writer_end_summary(writer);
+        writer_say(writer, ".");
+        writer_emit(writer, FINDING_COMMANDS_FAIL, failing, slots);
     }
     if (impact->failing[IMPACT_FLUSH] == 0) return;
     done = 1U << IMPACT_FLUSH;
@@ -197,8 +69,61 @@ report_failures(struct writer *writer, const struct impact *impact)
         done |= 1U << IMPACT_LISTING;
         buf_must_printf(&writer->text, "%s, ", classes[IMPACT_LISTING].text);
     }
-    buf_must_printf(&writer->text, "%s fail.", classes[IMPACT_FLUSH].text);
-    emit(writer, "failing", done, ring_map_slot_count(writer->input->map));
+    buf_must_printf(&writer->text, "%s fail", classes[IMPACT_FLUSH].text);
+    writer_end_summary(writer);
+    writer_say(writer, ".");
+    writer_emit(writer, FINDING_FLUSH_FAILS, done,
+                ring_map_slot_count(writer->input->map));
+}
+
+static bool
+may_have_values(const struct diagnosis_input *input,
+                const struct diagnosis_member *member)
+{
+    (void)input;
+    return !member->is_reachable && !member->is_down && member->slots > 0;
+}
+
+/* What some prefix rules suffer, beyond what all keys do. */
+struct rules_impact {
+    uint32_t count, slots, failing;
+};
+
+static void
+emit_rules(struct writer *writer, enum finding_code code,
+           const struct rules_impact *rules, const char *rest)
+{
+    writer_end_summary(writer);
+    writer_say(writer, rest);
+    buf_must_printf(&writer->command, "kula-ctl prefixes");
+    writer_emit(writer, code, rules->failing, rules->slots);
+}
+
+static void
+report_stricter_rules(struct writer *writer, const struct rules_impact *rules)
+{
+    say_classes(writer, rules->failing);
+    if (rules->count > 1)
+        buf_must_printf(&writer->text,
+                        " fail under %u stricter prefix rules, at worst",
+                        rules->count);
+    writer_say(writer, rules->count > 1 ? " on " : " fail on ");
+    writer_say_share(writer, rules->slots);
+    if (rules->count == 1) writer_say(writer, " under 1 stricter prefix rule");
+    emit_rules(writer, FINDING_RULES_FAIL, rules, ". See:");
+}
+
+static void
+report_missing_values(struct writer *writer, const struct rules_impact *rules)
+{
+    writer_say(writer, rules->count > 1 ? "Values are missing for up to "
+                                        : "Values are missing for ");
+    writer_say_share(writer, rules->slots);
+    buf_must_printf(&writer->text, " under %u prefix rule%s with fewer copies",
+                    rules->count, rules->count > 1 ? "s" : "");
+    emit_rules(writer, FINDING_VALUES_MISSING, rules,
+               ". Reads of them are misses. Strict reads, and writes that need "
+               "the old value, time out. See:");
 }
 
 /* The prefixes are users' data, which KULA.STATUS does not show. Return true if
@@ -208,32 +133,34 @@ report_rules(struct writer *writer, const enum impact_state *states,
              const struct impact *usual)
 {
     const struct diagnosis_input *input = writer->input;
-    uint32_t count = 0, slots = 0, failing = 0, i, k;
+    struct rules_impact stricter = {0}, missing = {0};
 
-    for (i = 0; i < input->rule_count; i++) {
-        struct impact impact = impact_measure(input->map, input->primaries,
-                                              states, &input->rules[i]);
-        uint32_t worse = 0;
+    for (uint32_t i = 0; i < input->rule_count; i++) {
+        struct impact_quorums rule = input->rules[i];
+        struct impact impact =
+            impact_measure(input->map, input->primaries, states, &rule);
+        uint32_t unread = impact.failing[IMPACT_READS], worse = 0;
 
-        for (k = 0; k < IMPACT_KEYED_CLASSES; k++)
+        /* A sloppy read misses if only DOWN members can have the value. */
+        if (rule.holders != 0 && !rule.is_strict &&
+            writer_count_members(input, may_have_values) == 0) {
+            rule.holders = 0;
+            impact =
+                impact_measure(input->map, input->primaries, states, &rule);
+            unread -= impact.failing[IMPACT_READS];
+            missing.count += unread > 0;
+            missing.slots = (uint32_t)max_u64(missing.slots, unread);
+        }
+        for (uint32_t k = 0; k < IMPACT_KEYED_CLASSES; k++)
             worse |= (uint32_t)(impact.failing[k] > usual->failing[k]) << k;
         if (worse == 0) continue;
-        count++;
-        failing |= worse;
-        slots = (uint32_t)max_u64(slots, impact.affected);
+        stricter.count++;
+        stricter.failing |= worse;
+        stricter.slots = (uint32_t)max_u64(stricter.slots, impact.affected);
     }
-    if (count == 0) return false;
-    say_classes(writer, failing);
-    if (count > 1)
-        buf_must_printf(&writer->text,
-                        " fail under %u stricter prefix rules, at worst",
-                        count);
-    say(writer, count > 1 ? " on " : " fail on ");
-    say_share(writer, slots);
-    say(writer, count > 1 ? ". See:" : " under 1 stricter prefix rule. See:");
-    buf_must_printf(&writer->command, "kula-ctl prefixes");
-    emit(writer, "failing", failing, slots);
-    return true;
+    if (stricter.count > 0) report_stricter_rules(writer, &stricter);
+    if (missing.count > 0) report_missing_values(writer, &missing);
+    return stricter.count + missing.count > 0;
 }
 
 static void
@@ -242,22 +169,29 @@ report_margin(struct writer *writer, const struct impact *impact,
 {
     if (impact->affected > 0) {
         if (impact->failing[IMPACT_BLIND_WRITES] > 0) return;
-        say(writer, "Plain writes (SET, DEL, INCR) still work on all keys.");
-        emit(writer, "working", 0, ring_map_slot_count(writer->input->map));
+        writer_say(writer,
+                   "Plain writes (SET, DEL, INCR) still work on all keys.");
+        writer_emit(writer, FINDING_PLAIN_WRITES_WORK, 0,
+                    ring_map_slot_count(writer->input->map));
         return;
     }
-    say(writer, has_failures ? "No other command fails" : "No command fails");
+    writer_say(writer,
+               has_failures ? "No other command fails" : "No command fails");
+    writer_end_summary(writer);
     if (impact->degraded > 0) {
-        say(writer, ", but ");
-        say_share(writer, impact->degraded);
-        say(writer, " have an unreachable copy");
+        writer_say(writer, ", but ");
+        writer_say_share(writer, impact->degraded);
+        writer_say(writer, " have an unreachable copy");
     }
     if (impact->degraded > 0 && impact->at_risk > 0) {
-        say(writer, ". One more failure could stop commands on ");
-        say_share(writer, impact->at_risk);
+        writer_say(writer, ". One more failure could stop commands on ");
+        writer_say_share(writer, impact->at_risk);
     }
-    say(writer, ".");
-    emit(writer, "working", 0, impact->degraded);
+    writer_say(writer, ".");
+    writer_emit(writer,
+                has_failures ? FINDING_NOTHING_ELSE_FAILS
+                             : FINDING_NOTHING_FAILS,
+                0, impact->degraded);
 }
 
 /* ---- remedies ---- */
@@ -336,8 +270,8 @@ is_indispensable(const struct diagnosis_input *input,
 static void
 say_stop_first(struct writer *writer, uint32_t count)
 {
-    say(writer, count == 1 ? "make sure that it is stopped. Then "
-                           : "make sure that they are stopped. Then ");
+    writer_say(writer, count == 1 ? "make sure that it is stopped. Then "
+                                  : "make sure that they are stopped. Then ");
 }
 
 /* Write a `replace` command if a live spare can succeed a failed owner. */
@@ -354,14 +288,14 @@ recommend_spare(struct writer *writer, bool is_forced)
             if (!spare->is_spare || !spare->is_reachable ||
                 !share_copies(input, old, spare))
                 continue;
-            say(writer, " If ");
-            say_name(writer, old);
-            say(writer, " is lost for good, ");
+            writer_say(writer, " If ");
+            writer_say_name(writer, old);
+            writer_say(writer, " is lost for good, ");
             if (is_forced) say_stop_first(writer, 1);
-            say(writer, "replace it with a spare");
+            writer_say(writer, "replace it with a spare");
             buf_must_printf(&writer->command, "kula-ctl replace");
-            add_argument(writer, old);
-            add_argument(writer, spare);
+            writer_add_argument(writer, old);
+            writer_add_argument(writer, spare);
             return true;
         }
     }
@@ -376,7 +310,7 @@ write_removal(struct writer *writer)
     buf_must_printf(&writer->command, "kula-ctl remove");
     for (uint32_t i = 0; i < input->member_count; i++)
         if (input->members[i].is_failed)
-            add_argument(writer, &input->members[i]);
+            writer_add_argument(writer, &input->members[i]);
 }
 
 static bool
@@ -394,9 +328,10 @@ is_in_lost_datacenter(const struct diagnosis_input *input,
 static void
 recommend_takeover(struct writer *writer)
 {
-    say(writer, " To take over from the lost data centre, make sure that its "
-                "nodes are stopped. Then remove them, which loses the data "
-                "that no live node has:");
+    writer_say(writer,
+               " To take over from the lost data centre, make sure that its "
+               "nodes are stopped. Then remove them, which loses the data "
+               "that no live node has:");
     write_removal(writer);
     buf_must_printf(&writer->command, " --force");
 }
@@ -405,30 +340,31 @@ static void
 recommend_removal(struct writer *writer, bool lacks_a_copy)
 {
     const struct diagnosis_input *input = writer->input;
-    uint32_t failed = count_members(input, is_failed);
-    uint32_t missing = count_members(input, is_failed_owner) + lacks_a_copy;
+    uint32_t failed = writer_count_members(input, is_failed);
+    uint32_t missing =
+        writer_count_members(input, is_failed_owner) + lacks_a_copy;
     bool has_majority = 2 * failed < input->member_count;
     bool is_forced =
         !has_majority || (missing > 1 && missing >= input->quorums.w);
 
     if (!has_majority || !recommend_spare(writer, is_forced)) {
-        say(writer, failed == 1 ? " If it is lost for good, "
-                                : " If they are lost for good, ");
-        if (has_majority && count_members(input, is_indispensable) > 0) {
-            say(writer, failed == 1 ? "start an empty node with its"
-                                    : "start empty nodes with the same");
-            say(writer, " node-name or address.");
+        writer_say(writer, failed == 1 ? " If it is lost for good, "
+                                       : " If they are lost for good, ");
+        if (has_majority && writer_count_members(input, is_indispensable) > 0) {
+            writer_say(writer, failed == 1 ? "start an empty node with its"
+                                           : "start empty nodes with the same");
+            writer_say(writer, " node-name or address.");
             return;
         }
         if (is_forced) say_stop_first(writer, failed);
-        say(writer, failed == 1 ? "remove it" : "remove them");
+        writer_say(writer, failed == 1 ? "remove it" : "remove them");
         write_removal(writer);
     }
     if (is_forced) {
-        say(writer, ", which loses the data that no live node has");
+        writer_say(writer, ", which loses the data that no live node has");
         buf_must_printf(&writer->command, " --force");
     }
-    say(writer, ":");
+    writer_say(writer, ":");
 }
 
 static bool
@@ -443,16 +379,17 @@ is_replaced(const struct diagnosis_input *input,
 static bool
 are_heirs_stuck(const struct diagnosis_input *input, uint32_t unreachable)
 {
-    return count_members(input, is_replaced) == unreachable &&
+    return writer_count_members(input, is_replaced) == unreachable &&
            2 * unreachable >= input->member_count;
 }
 
 static void
 recommend_heirs(struct writer *writer)
 {
-    say(writer, "The ring has no majority, because ");
-    say_names(writer, is_replaced);
-    say(writer,
+    writer_say(writer, "The ring has no majority, because ");
+    writer_say_names(writer, is_replaced);
+    writer_say(
+        writer,
         " came back without data and cannot join. Restore the data "
         "directories. If they are lost for good, make sure that the old "
         "members are stopped. Then remove them, which loses the data that no "
@@ -484,12 +421,13 @@ static void
 report_outage(struct writer *writer)
 {
     const struct diagnosis_input *input = writer->input;
-    uint32_t unreachable = count_members(input, is_unreachable), i;
-    uint32_t loading = count_members(input, is_loading);
+    uint32_t unreachable = writer_count_members(input, is_unreachable), i;
+    uint32_t loading = writer_count_members(input, is_loading);
     bool is_rebuilding = has_removed_owner(input), has_failures;
-    bool have_failed = count_members(input, is_failed) == unreachable;
+    bool have_failed = writer_count_members(input, is_failed) == unreachable;
     bool may_lack_data = false;
     enum impact_state states[RING_NUMBERS] = {0};
+    enum finding_code fix = FINDING_RESTART_NODES;
     struct impact impact;
 
     if (unreachable == 0 && loading == 0 && !is_rebuilding) return;
@@ -506,32 +444,37 @@ report_outage(struct writer *writer)
     report_failures(writer, &impact);
     has_failures = report_rules(writer, states, &impact);
     report_margin(writer, &impact,
-                  has_failures || input->refuses_writes != NULL);
+                  has_failures || input->refusal != REFUSAL_NONE);
     if (unreachable == 0 && loading > 0) {
-        say(writer, "Wait for ");
-        say_names(writer, is_loading);
-        say(writer, " to finish loading.");
+        fix = FINDING_AWAIT_LOADING;
+        writer_say(writer, "Wait for ");
+        writer_say_names(writer, is_loading);
+        writer_say(writer, " to finish loading.");
     } else if (unreachable == 0) {
-        say(writer, "The ring is rebuilding a removed node's copies. Wait:");
+        fix = FINDING_AWAIT_REBUILD;
+        writer_say(writer,
+                   "The ring is rebuilding a removed node's copies. Wait:");
         buf_must_printf(&writer->command, "kula-ctl jobs --wait");
     } else if (are_heirs_stuck(input, unreachable)) {
+        fix = FINDING_RESTORE_MAJORITY;
         recommend_heirs(writer);
-    } else if (count_members(input, is_one_way) == unreachable) {
-        say(writer, "Restore the network from this node to ");
-        say_names(writer, is_one_way);
-        say(writer, ". Connections in the other direction are open.");
+    } else if (writer_count_members(input, is_one_way) == unreachable) {
+        fix = FINDING_RESTORE_NETWORK;
+        writer_say(writer, "Restore the network from this node to ");
+        writer_say_names(writer, is_one_way);
+        writer_say(writer, ". Connections in the other direction are open.");
     } else {
-        say(writer, "Restart ");
-        say_names(writer, is_unreachable);
-        say(writer, ", or restore the network.");
+        writer_say(writer, "Restart ");
+        writer_say_names(writer, is_unreachable);
+        writer_say(writer, ", or restore the network.");
         if (have_failed && impact.affected > 0 &&
-            count_members(input, is_in_lost_datacenter) > 0)
+            writer_count_members(input, is_in_lost_datacenter) > 0)
             recommend_takeover(writer);
         else if (have_failed)
             recommend_removal(writer, is_rebuilding || (may_lack_data &&
                                                         impact.affected > 0));
     }
-    emit(writer, "fix", 0, impact.degraded);
+    writer_emit(writer, fix, 0, impact.degraded);
 }
 
 static bool
@@ -548,67 +491,80 @@ report_transactions(struct writer *writer)
     uint32_t count = writer->input->stuck_transactions;
 
     buf_must_printf(&writer->text,
-                    "%u prepared %s stuck, and commands on %s keys get BUSY. "
-                    "The replica set of ",
+                    "%u prepared %s stuck, and commands on %s keys get BUSY",
                     count, count == 1 ? "transaction is" : "transactions are",
                     count == 1 ? "its" : "their");
-    say_names(writer, is_awaited);
-    say(writer, " needs a quorum again, or its lost members must be removed.");
-    emit(writer, "failing", 0, 0);
+    writer_end_summary(writer);
+    writer_say(writer, ". The replica set of ");
+    writer_say_names(writer, is_awaited);
+    writer_say(writer,
+               " needs a quorum again, or its lost members must be removed.");
+    writer_emit(writer, FINDING_TRANSACTIONS_STUCK, 0, 0);
 }
 
 static void
 report_full(struct writer *writer, const struct diagnosis_member *self)
 {
-    const char *why = writer->input->refuses_writes;
+    enum refusal refusal = writer->input->refusal;
+    enum finding_code code = FINDING_LOG_UNWRITABLE;
     uint32_t slots = ring_map_owned(writer->input->map, self->number);
 
     /* The other owner reports itself, with the remedy. */
-    if (slots == 0 || strstr(why, "another owner") != NULL) return;
-    if (strstr(why, "max") == NULL && writer->input->member_count > 1) {
-        say(writer, "On ");
-        say_share(writer, slots);
-        say(writer, ", writes fail if they need this node's copy, because ");
+    if (slots == 0 || refusal == REFUSAL_OWNER) return;
+    if (refusal == REFUSAL_DISK && writer->input->member_count > 1) {
+        code = FINDING_COPY_UNWRITABLE;
+        writer_say(writer, "On ");
+        writer_say_share(writer, slots);
+        writer_say(writer, ", writes fail if they need this node's copy");
     } else {
-        say(writer, "Writes that add data can fail on ");
-        say_share(writer, slots);
-        say(writer, ", because ");
+        writer_say(writer, "Writes that add data can fail on ");
+        writer_say_share(writer, slots);
     }
-    say_name(writer, self);
-    if (strcmp(why, "maxmemory") == 0) {
-        say(writer, " has reached maxmemory. Delete keys, add a node, or raise "
-                    "the limit:");
+    writer_end_summary(writer);
+    writer_say(writer, ", because ");
+    writer_concern(writer, self);
+    writer_say_name(writer, self);
+    if (refusal == REFUSAL_MEMORY) {
+        code = FINDING_MEMORY_FULL;
+        writer_say(writer,
+                   " has reached maxmemory. Delete keys, add a node, or raise "
+                   "the limit:");
         buf_must_printf(&writer->command, "kula-ctl config set maxmemory SIZE");
-    } else if (strcmp(why, "disk-max-bytes") == 0) {
-        say(writer, " has reached disk-max-bytes. Delete keys, add a node, or "
-                    "restart it with a higher limit.");
+    } else if (refusal == REFUSAL_TIER) {
+        code = FINDING_TIER_FULL;
+        writer_say(writer,
+                   " has reached disk-max-bytes. Delete keys, add a node, or "
+                   "restart it with a higher limit.");
     } else {
-        say(writer, " cannot write its commit log. Repair its disk, or free "
-                    "space on it. See:");
+        writer_say(writer,
+                   " cannot write its commit log. Repair its disk, or free "
+                   "space on it. See:");
         buf_must_printf(&writer->command, "kula-ctl disk");
     }
-    emit(writer, "full", WRITES, slots);
+    writer_emit(writer, code, WRITES, slots);
 }
 
 static void
 report_sick(struct writer *writer, const struct diagnosis_member *member)
 {
-    say_name(writer, member);
+    writer_say_name(writer, member);
     buf_must_printf(
         &writer->text,
         " %s. It yields its primaries until it has been stable for a while.",
         member->sickness);
-    emit(writer, "sick", 0, member->slots);
+    writer_concern(writer, member);
+    writer_emit(writer, FINDING_NODE_SICK, 0, member->slots);
 }
 
 static void
 report_lag(struct writer *writer, const struct diagnosis_member *member)
 {
-    say_name(writer, member);
+    writer_say_name(writer, member);
     buf_must_printf(&writer->text,
                     " stays more than a second behind its primary. Its network "
                     "or CPU does not keep up with the writes.");
-    emit(writer, "sick", 0, member->slots);
+    writer_concern(writer, member);
+    writer_emit(writer, FINDING_NODE_LAGS, 0, member->slots);
 }
 
 /* ---- clocks ---- */
@@ -657,14 +613,16 @@ check_clocks(struct writer *writer)
 
         if (!member->has_clock || 2 * size_ms <= input->clock_skew_max_ms)
             continue;
-        say(writer, "The clock of ");
-        say_name(writer, member);
+        writer_say(writer, "The clock of ");
+        writer_say_name(writer, member);
         buf_must_printf(&writer->text, " is %.2f s %s that of ",
                         (double)size_ms / 1000, ms > 0 ? "ahead of" : "behind");
-        say_name(writer, reference);
-        say(writer, ". If more clocks go wrong, keys and locks can expire "
-                    "early or late. Synchronize the clocks with NTP.");
-        emit(writer, "clock", 0, member->slots);
+        writer_say_name(writer, reference);
+        writer_say(writer,
+                   ". If more clocks go wrong, keys and locks can expire "
+                   "early or late. Synchronize the clocks with NTP.");
+        writer_concern(writer, member);
+        writer_emit(writer, FINDING_CLOCK_SKEW, 0, member->slots);
     }
 }
 
@@ -690,20 +648,21 @@ check_quorums(struct writer *writer)
         buf_must_printf(&writer->command,
                         "kula-ctl config set read-quorum %u write-quorum %u",
                         majority, majority);
-        emit(writer, "warning", 0, slots);
+        writer_emit(writer, FINDING_QUORUMS_DISJOINT, 0, slots);
     }
     if (!input->is_conditional_auto || quorums->is_conditional_safe ||
         quorums->is_strict)
         return;
-    say(writer, "In this ring, conditional-writes auto means available: a "
-                "partition can grant a lock twice, and lose or repeat queued "
-                "jobs. Set it to available to accept that, or to safe");
+    writer_say(writer,
+               "In this ring, conditional-writes auto means available: a "
+               "partition can grant a lock twice, and lose or repeat queued "
+               "jobs. Set it to available to accept that, or to safe");
     if (input->replicas->dc_count > 1)
-        say(writer, ", which waits for the WAN under scope local");
-    say(writer, ":");
+        writer_say(writer, ", which waits for the WAN under scope local");
+    writer_say(writer, ":");
     buf_must_printf(&writer->command,
                     "kula-ctl config set conditional-writes safe");
-    emit(writer, "warning", 0, slots);
+    writer_emit(writer, FINDING_LOCKS_UNSAFE, 0, slots);
 }
 
 /* ---- racks ---- */
@@ -754,12 +713,13 @@ diagnosis_check_racks(const struct diagnosis_input *input,
                       const struct diagnosis_sink *sink)
 {
     struct writer writer = {.input = input, .sink = sink};
-    uint32_t count = count_members(input, is_bottleneck), said = 0, i;
+    uint32_t count = writer_count_members(input, is_bottleneck), said = 0, i;
 
     if (count == 0) return;
-    say(&writer, "The racks are uneven: ");
-    say_names(&writer, is_bottleneck);
-    say(&writer, count == 1 ? " is alone in its rack and holds every key, so "
+    writer_say(&writer, "The racks are uneven: ");
+    writer_say_names(&writer, is_bottleneck);
+    writer_say(&writer, count == 1
+                            ? " is alone in its rack and holds every key, so "
                               "the ring holds no more than that node can. Add "
                               "a node to rack "
                             : " are alone in their racks and hold every key, "
@@ -767,11 +727,12 @@ diagnosis_check_racks(const struct diagnosis_input *input,
                               "Add a node to each of the racks ");
     for (i = 0; i < input->member_count; i++) {
         if (!is_bottleneck(input, &input->members[i])) continue;
-        say_separator(&writer, said++, count);
-        say(&writer, input->members[i].rack);
+        writer_say_separator(&writer, said++, count);
+        writer_say(&writer, input->members[i].rack);
     }
-    say(&writer, ".");
-    emit(&writer, "warning", 0, ring_map_slot_count(input->map));
+    writer_say(&writer, ".");
+    writer_emit(&writer, FINDING_RACKS_UNEVEN, 0,
+                ring_map_slot_count(input->map));
 }
 
 /* ---- a fragile or lopsided layout ---- */
@@ -835,11 +796,12 @@ check_fragility(struct writer *writer)
     uint32_t slots = measure_without_rack(input, NULL).at_risk;
 
     if (slots > 0) {
-        say(writer, "Losing one node would stop some commands on ");
-        say_share(writer, slots);
-        say(writer, ". Three copies on three nodes, with the default quorums, "
-                    "prevent that.");
-        emit(writer, "warning", 0, slots);
+        writer_say(writer, "Losing one node would stop some commands on ");
+        writer_say_share(writer, slots);
+        writer_say(writer,
+                   ". Three copies on three nodes, with the default quorums, "
+                   "prevent that.");
+        writer_emit(writer, FINDING_NODE_VITAL, 0, slots);
         return;
     }
     for (uint32_t i = 0; i < input->member_count; i++) {
@@ -851,10 +813,11 @@ check_fragility(struct writer *writer)
         buf_must_printf(&writer->text,
                         "Losing rack %s would stop some commands on ",
                         member->rack);
-        say_share(writer, slots);
-        say(writer,
+        writer_say_share(writer, slots);
+        writer_say(
+            writer,
             ". Put a node in a third rack; with a disk tier, it can be small.");
-        emit(writer, "warning", 0, slots);
+        writer_emit(writer, FINDING_RACK_VITAL, 0, slots);
     }
 }
 
@@ -917,20 +880,22 @@ check_smallest(struct writer *writer)
         larger++;
         can_shift |= can_shift_keys(input, least, one);
     }
-    if (2 * larger < count_members(input, is_owner)) return;
-    say(writer, "The smallest owner limits the ring: ");
-    say_name(writer, least);
+    if (2 * larger < writer_count_members(input, is_owner)) return;
+    writer_say(writer, "The smallest owner limits the ring: ");
+    writer_say_name(writer, least);
+    writer_concern(writer, least);
     buf_must_printf(&writer->text,
                     " is full at %u MB, while others have space left. Raise "
                     "its maxmemory, or its disk-max-bytes.",
                     least->capacity_mb);
     if (can_shift) {
-        say(writer, " Or give each node a weight in proportion to its size:");
+        writer_say(writer,
+                   " Or give each node a weight in proportion to its size:");
         buf_must_printf(&writer->command, "kula-ctl weight");
-        add_argument(writer, least);
+        writer_add_argument(writer, least);
         buf_must_printf(&writer->command, " WEIGHT");
     }
-    emit(writer, "warning", 0, least->slots);
+    writer_emit(writer, FINDING_OWNER_SMALL, 0, least->slots);
 }
 
 void
@@ -943,7 +908,7 @@ diagnosis_run(const struct diagnosis_input *input,
     report_outage(&writer);
     if (input->stuck_transactions > 0) report_transactions(&writer);
     for (i = 0; i < input->member_count; i++) {
-        if (input->members[i].is_self && input->refuses_writes != NULL)
+        if (input->members[i].is_self && input->refusal != REFUSAL_NONE)
             report_full(&writer, &input->members[i]);
         if (input->members[i].sickness != NULL && !input->members[i].is_failed)
             report_sick(&writer, &input->members[i]);
@@ -953,8 +918,8 @@ diagnosis_run(const struct diagnosis_input *input,
     check_clocks(&writer);
     check_quorums(&writer);
     diagnosis_check_racks(input, sink);
-    if (count_members(input, is_owner) < 2 ||
-        count_members(input, is_unsteady) > 0)
+    if (writer_count_members(input, is_owner) < 2 ||
+        writer_count_members(input, is_unsteady) > 0)
         return;
     check_fragility(&writer);
     check_smallest(&writer);

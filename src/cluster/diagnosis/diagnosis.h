@@ -20,6 +20,7 @@ struct diagnosis_member {
     bool is_self, is_spare, is_reachable, is_returning;
     bool is_loading; /* it is unreachable because it reads its log */
     bool is_failed;  /* SUSPECT or DOWN, and not loading */
+    bool is_down;    /* DOWN, and not loading */
     bool is_awaited; /* by the oldest of `stuck_transactions` */
     bool has_heir;   /* a new node with its name or address waits to join */
     bool is_calling; /* it has a connection to this node */
@@ -38,8 +39,8 @@ struct diagnosis_input {
     struct impact_quorums quorums;
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;
-    bool is_conditional_auto;   /* conditional-writes */
-    const char *refuses_writes; /* why this node does, or NULL */
+    bool is_conditional_auto; /* conditional-writes */
+    enum refusal refusal;     /* of this node */
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;
     int64_t ring_offset_ms; /* of the ring's time, ahead of this node's clock */

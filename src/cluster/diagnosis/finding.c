@@ -4,46 +4,70 @@
 #include <stdio.h>
 #include <string.h>
 
-static void report(const struct diagnosis_sink *sink, struct finding finding,
-                   const char *format, va_list arguments) PRINTF_LIKE(3, 0);
+static const struct {
+    const char *name, *kind;
+} codes[] = {
+#define FINDING_ROW(id, name, kind) {name, kind},
+    FINDING_CODES(FINDING_ROW)
+#undef FINDING_ROW
+};
 
-static void
-report(const struct diagnosis_sink *sink, struct finding finding,
-       const char *format, va_list arguments)
+static const char *const refusals[] = {
+    [REFUSAL_NONE] = "",       [REFUSAL_MEMORY] = "memory",
+    [REFUSAL_TIER] = "tier",   [REFUSAL_DISK] = "disk",
+    [REFUSAL_OWNER] = "owner",
+};
+
+void
+finding_report(const struct diagnosis_sink *sink, enum finding_code code,
+               const char *command, const char *format, ...)
 {
     char text[FINDING_TEXT_BYTES];
+    va_list arguments;
 
+    va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
-    finding.text = text;
-    sink->take(sink->self, &finding);
+    va_end(arguments);
+    sink->take(sink->self, &(struct finding){
+                               .code = code, .text = text, .command = command});
 }
 
-void
-finding_warn(const struct diagnosis_sink *sink, const char *command,
-             const char *format, ...)
+const char *
+finding_name(enum finding_code code)
 {
-    va_list arguments;
-
-    va_start(arguments, format);
-    report(sink, (struct finding){.kind = "setup", .command = command}, format,
-           arguments);
-    va_end(arguments);
+    return codes[code].name;
 }
 
-void
-finding_note(const struct diagnosis_sink *sink, const char *command,
-             const char *format, ...)
+const char *
+finding_kind(enum finding_code code)
 {
-    va_list arguments;
+    return codes[code].kind;
+}
 
-    va_start(arguments, format);
-    report(sink, (struct finding){.kind = "note", .command = command}, format,
-           arguments);
-    va_end(arguments);
+enum finding_code
+finding_find(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++)
+        if (strcmp(codes[i].name, name) == 0) return (enum finding_code)i;
+    return FINDING_UNKNOWN;
 }
 
 bool
 finding_is_note(const char *kind)
 {
     return strcmp(kind, "note") == 0;
+}
+
+const char *
+finding_refusal_name(enum refusal refusal)
+{
+    return refusals[refusal];
+}
+
+enum refusal
+finding_find_refusal(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
+        if (strcmp(refusals[i], name) == 0) return (enum refusal)i;
+    return REFUSAL_NONE;
 }

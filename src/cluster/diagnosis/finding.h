@@ -5,24 +5,30 @@
 #define CLUSTER_DIAGNOSIS_FINDING_H
 
 #include "base/base.h"
+#include "cluster/diagnosis/finding_codes.h"
 
 enum { FINDING_TEXT_BYTES = 1024 };
 
+/* The text is only for people. Whatever a program decides by needs a field. */
 struct finding {
-    /* "failing": commands fail; "working": they do not, despite an outage;
-     * "fix": how to end the outage; "full": this node refuses writes;
-     * "sick": a node is slow; "clock": its clock is wrong;
-     * "warning": the ring works, but is badly laid out or configured.
-     * From node/reports/mistakes.h, about the reporting node:
-     * "unusable": its clients fail, or see another ring's data;
-     * "certificate": those that verify its certificate fail;
-     * "setup": why it cannot connect, or another mistake;
-     * "note": a fact that may be intended. Notes have an array of their own. */
-    const char *kind;
+    enum finding_code code;
+    const uint32_t *nodes; /* the numbers of those that it concerns */
+    uint32_t node_count;
     uint32_t classes;    /* bitmap of the enum impact_class that fail */
     uint32_t slots;      /* that it is about */
+    const char *address; /* the bus address that cannot be dialled, or NULL */
     const char *text;    /* whole sentences in printable UTF-8 */
+    size_t summary_size; /* of the text's start that a headline may quote */
     const char *command; /* that the text ends by recommending, or "" */
+};
+
+/* Why a node refuses writes. */
+enum refusal {
+    REFUSAL_NONE,
+    REFUSAL_MEMORY, /* maxmemory */
+    REFUSAL_TIER,   /* disk-max-bytes */
+    REFUSAL_DISK,   /* it cannot write its log or snapshot */
+    REFUSAL_OWNER,  /* another owner has one of these */
 };
 
 /* The finding is borrowed for the call. */
@@ -31,13 +37,21 @@ struct diagnosis_sink {
     void *self;
 };
 
-/* Report a mistake of this node, of kind "setup". It changes no verdict or exit
- * code. Nodes that report the same text share one line. `command` may be "". */
-void finding_warn(const struct diagnosis_sink *sink, const char *command,
-                  const char *format, ...) PRINTF_LIKE(3, 4);
-/* Likewise, of kind "note". */
-void finding_note(const struct diagnosis_sink *sink, const char *command,
-                  const char *format, ...) PRINTF_LIKE(3, 4);
+/* Report a finding about this node. One of kind "setup" or "note" changes no
+ * verdict or exit code. Nodes that report the same text share one line.
+ * `command` may be "". */
+void finding_report(const struct diagnosis_sink *sink, enum finding_code code,
+                    const char *command, const char *format, ...)
+    PRINTF_LIKE(4, 5);
+
+const char *finding_name(enum finding_code code);
+const char *finding_kind(enum finding_code code);
+/* Return the code with this name, or FINDING_UNKNOWN. */
+enum finding_code finding_find(const char *name);
 bool finding_is_note(const char *kind);
+
+const char *finding_refusal_name(enum refusal refusal);
+/* Return the refusal with this name, or REFUSAL_NONE. */
+enum refusal finding_find_refusal(const char *name);
 
 #endif

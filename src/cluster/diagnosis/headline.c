@@ -1,9 +1,8 @@
 #include "cluster/diagnosis/headline.h"
 
-#include "base/ascii.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "cluster/diagnosis/advice.h"
+#include "cluster/diagnosis/reported.h"
 
 enum { NAMES_LISTED = 6 };
 
@@ -44,97 +43,37 @@ put_group(const struct group *group, struct buf *out)
 
 /* ---- the problems, grouped by cause ---- */
 
-/* A problem such as "node 2 (HOST:PORT): 17 dirty slots", taken apart. */
-struct parts {
-    const char *whole;
-    const struct verdict_node *node; /* NULL: it is about the ring */
-    int64_t figure;                  /* 0: none */
-    const char *rest;                /* after both */
-    bool is_done;
-};
-
+/* That a connection to a dead node fails is no further fact. */
 static bool
-take_subject(struct parts *parts, struct verdict_text subject)
+is_implied(const struct problem *problem)
 {
-    size_t size = strlen(subject.text);
-
-    if (strncmp(parts->whole, subject.text, size) != 0 ||
-        (parts->whole[size] != ' ' && parts->whole[size] != ':'))
-        return false;
-    parts->rest = parts->whole + size;
-    return true;
+    return problem->code == PROBLEM_NO_ANSWER &&
+           !datum_is(problem->node->row, "health", "up");
 }
 
-static struct parts
-take_apart(const struct verdict_input *input, const char *text)
-{
-    struct parts parts = {.whole = text, .rest = text};
-    size_t digits;
-
-    for (uint32_t i = 0; i < input->count && parts.node == NULL; i++) {
-        if (take_subject(&parts, verdict_place(input, input->nodes[i].row)) ||
-            take_subject(&parts, verdict_label(input, input->nodes[i].row)))
-            parts.node = &input->nodes[i];
-    }
-    if (parts.node == NULL) return parts;
-    if (!ascii_starts_with(bytes_str(parts.rest), ": ")) return parts;
-    /* That a connection to a dead node fails is no further fact. */
-    parts.is_done = !datum_is(parts.node->row, "health", "up") &&
-                    strcmp(parts.rest + 2, parts.node->error) == 0 &&
-                    strstr(parts.rest, "another node") == NULL;
-    digits = strspn(parts.rest + 2, "0123456789");
-    if (parts.rest[2 + digits] == ' ' &&
-        number_parse_int(bytes_of(parts.rest + 2, digits), &parts.figure))
-        parts.rest += 2 + digits;
-    return parts;
-}
-
+/* Write a problem, together with the later ones that are like it. */
 static void
-put_plural(const char *rest, struct buf *out)
+put_line(const struct verdict_input *input, const struct verdict *verdict,
+         uint32_t first, bool *is_done, struct buf *out)
 {
-    static const char *const verbs[][2] = {
-        {" is loading its ", " are loading their "},
-        {" is ", " are "},
-        {" has ", " have "},
-        {" sees ", " see "},
-        {" gets ", " get "},
-        {" refuses ", " refuse "},
-        {" runs, but its ", " run, but their "}};
-
-    for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
-        if (!ascii_starts_with(bytes_str(rest), verbs[i][0])) continue;
-        buf_must_printf(out, "%s", verbs[i][1]);
-        rest += strlen(verbs[i][0]);
-        break;
-    }
-    buf_must_printf(out, "%s", rest);
-}
-
-/* Write the first problem, together with the later ones that are like it. */
-static void
-put_line(struct parts *first, const struct parts *end, struct buf *out)
-{
+    struct problem line = verdict->problems[first];
+    enum problem_subject subject = PROBLEM_OF_SEVERAL;
     struct group group = {0};
-    int64_t most = first->figure;
-    bool are_equal = true;
 
-    for (struct parts *one = first; first->node != NULL && one < end; one++) {
-        if (one->node == NULL || one->is_done ||
-            strcmp(one->rest, first->rest) != 0)
-            continue;
-        one->is_done = true;
+    for (uint32_t i = first; i < verdict->problem_count; i++) {
+        const struct problem *one = &verdict->problems[i];
+
+        if (is_done[i] || !problem_is_like(one, &line)) continue;
+        is_done[i] = true;
         group_add(&group, one->node);
-        are_equal &= one->figure == first->figure;
-        if (one->figure > most) most = one->figure;
+        if (one->count != line.count) subject = PROBLEM_OF_UNEQUAL;
+        if (one->count > line.count) line.count = one->count;
     }
     if (group.count < 2) {
-        buf_must_printf(out, "%s", first->whole);
+        verdict_put_problem(input, &line, out);
     } else {
         put_group(&group, out);
-        if (most > 0)
-            buf_must_printf(out, ": %s%lld", are_equal ? "" : "up to ",
-                            (long long)most);
-        put_plural(first->rest, out);
+        problem_put_predicate(&line, subject, out);
     }
     buf_must_add(out, "", 1);
 }
@@ -143,18 +82,16 @@ static void
 put_lines(const struct verdict_input *input, const struct verdict *verdict,
           struct headline *headline)
 {
-    uint32_t count = verdict->problem_count;
-    struct parts *all = mem_must_array(NULL, count, sizeof(*all));
-    const char *text = verdict->problems.data;
+    bool *is_done = mem_must_zero(verdict->problem_count * sizeof(*is_done));
 
-    for (uint32_t i = 0; i < count; i++, text += strlen(text) + 1)
-        all[i] = take_apart(input, text);
-    for (uint32_t i = 0; i < count; i++) {
-        if (all[i].is_done) continue;
-        put_line(&all[i], all + count, &headline->lines);
+    for (uint32_t i = 0; i < verdict->problem_count; i++)
+        is_done[i] = is_implied(&verdict->problems[i]);
+    for (uint32_t i = 0; i < verdict->problem_count; i++) {
+        if (is_done[i]) continue;
+        put_line(input, verdict, i, is_done, &headline->lines);
         headline->line_count++;
     }
-    mem_free(all);
+    mem_free(is_done);
 }
 
 /* ---- the headline ---- */
@@ -164,6 +101,7 @@ enum weight {
     WEIGHT_WORKING,
     WEIGHT_UNSAID, /* commands may fail, but the cause says it best */
     WEIGHT_FLUSH,
+    WEIGHT_MISSES,
     WEIGHT_KEYS, /* and more, by classes and slots */
 };
 
@@ -171,23 +109,19 @@ enum weight {
 static int64_t
 weight_of(struct datum finding)
 {
-    struct bytes text = bytes_str(datum_text(finding, "text"));
-    struct datum classes = datum_find(finding, "failing");
-    const char *first = classes.reader->text(datum_at(classes, 0).value);
+    enum finding_code code = reported_finding(finding).code;
+    size_t classes = datum_count(datum_find(finding, "failing"));
 
-    if (datum_is(finding, "kind", "working"))
-        return ascii_starts_with(text, "No command") ? WEIGHT_WORKING
-                                                     : WEIGHT_NONE;
-    /* A full disk that only costs one copy is described in other words. */
-    if (datum_is(finding, "kind", "full"))
-        return ascii_starts_with(text, "Writes") ? WEIGHT_KEYS : WEIGHT_UNSAID;
-    if (datum_is(finding, "kind", "unusable")) return WEIGHT_UNSAID;
+    if (code == FINDING_NOTHING_FAILS) return WEIGHT_WORKING;
+    if (code == FINDING_FLUSH_FAILS) return WEIGHT_FLUSH;
+    if (code == FINDING_VALUES_MISSING) return WEIGHT_MISSES;
+    if (code == FINDING_COPY_UNWRITABLE ||
+        datum_is(finding, "kind", "unusable"))
+        return WEIGHT_UNSAID;
+    if (datum_is(finding, "kind", "full")) return WEIGHT_KEYS;
     if (!datum_is(finding, "kind", "failing")) return WEIGHT_NONE;
-    if (datum_count(classes) == 0) return WEIGHT_UNSAID;
-    if (!strcmp(first, "listing") || !strcmp(first, "flush"))
-        return WEIGHT_FLUSH;
-    return WEIGHT_KEYS +
-           (int64_t)datum_count(classes) * datum_int(finding, "slots");
+    if (classes == 0) return WEIGHT_UNSAID;
+    return WEIGHT_KEYS + (int64_t)classes * datum_int(finding, "slots");
 }
 
 static struct datum
@@ -225,25 +159,18 @@ put_side(const struct verdict_input *input, const char *text, struct buf *out)
     put_group(&group, out);
 }
 
-/* Append the worst finding up to its first stop or clause, as a phrase. */
+/* Append the worst finding's summary as a phrase. */
 static void
 put_impact(const struct verdict_input *input, struct buf *out)
 {
-    static const char *const ends[] = {". ", ", but ", ", because "};
     struct datum finding = worst_finding(input);
-    const char *text = datum_text(finding, "text");
-    size_t size = strlen(text);
+    struct bytes summary = reported_finding(finding).summary;
 
-    if (size < 2 || weight_of(finding) == WEIGHT_UNSAID) return;
-    size--;
-    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-        const char *end = strstr(text, ends[i]);
-
-        if (end != NULL) size = min_u64(size, (size_t)(end - text));
-    }
-    buf_must_add(out, text, size);
-    if (size > 0 && text[1] >= 'a') out->data[0] |= 'a' - 'A';
-    if (datum_is(finding, "kind", "failing")) put_side(input, text, out);
+    if (summary.size < 2 || weight_of(finding) == WEIGHT_UNSAID) return;
+    buf_must_add(out, summary.data, summary.size);
+    if (summary.data[1] >= 'a') out->data[0] |= 'a' - 'A';
+    if (datum_is(finding, "kind", "failing"))
+        put_side(input, datum_text(finding, "text"), out);
     buf_must_printf(out, "; ");
 }
 
@@ -254,7 +181,7 @@ put_cause(const struct verdict_input *input, struct headline *headline)
 
     for (uint32_t i = 0; i < input->count; i++)
         if (verdict_is_silent(&input->nodes[i]) &&
-            !verdict_is_expiry(input->nodes[i].error))
+            !matcher_is_expiry(input->nodes[i].error))
             group_add(&silent, &input->nodes[i]);
     if (silent.count > 1) {
         put_group(&silent, &headline->text);
@@ -262,6 +189,7 @@ put_cause(const struct verdict_input *input, struct headline *headline)
         return;
     }
     buf_must_printf(&headline->text, "%s", headline->lines.data);
+    headline->quotes_line = true;
     if (headline->line_count > 1)
         buf_must_printf(&headline->text, " (and %u more)",
                         headline->line_count - 1);

@@ -17,6 +17,7 @@ struct headline {
      * with a zero byte. */
     struct buf lines;
     uint32_t line_count;
+    bool quotes_line; /* the text has the first line as its cause */
 };
 
 struct headline headline_make(const struct verdict_input *input,

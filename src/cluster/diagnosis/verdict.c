@@ -11,30 +11,40 @@
  */
 #include "cluster/diagnosis/verdict.h"
 
-#include <stdarg.h>
-#include <stdio.h>
+#include "base/memory.h"
+#include "cluster/diagnosis/reported.h"
 
-enum { PROBLEM_BYTES = 1024 };
+#include <stdio.h>
 
 struct judge {
     const struct verdict_input *input;
     struct verdict verdict;
 };
 
-static void problem(struct judge *judge, const char *format, ...)
-    PRINTF_LIKE(2, 3);
-
+/* The words are copied. */
 static void
-problem(struct judge *judge, const char *format, ...)
+add(struct judge *judge, struct problem problem)
 {
-    char text[PROBLEM_BYTES];
-    va_list args;
+    struct verdict *verdict = &judge->verdict;
 
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    buf_must_add(&judge->verdict.problems, text, strlen(text) + 1);
-    judge->verdict.problem_count++;
+    for (size_t i = 0; i < ARRAY_LEN(problem.words); i++) {
+        if (problem.words[i].size == 0) continue;
+        problem.copies[i] =
+            mem_must_text(problem.words[i].data, problem.words[i].size);
+        problem.words[i].data = problem.copies[i];
+    }
+    verdict->problems = mem_must_array(
+        verdict->problems, verdict->problem_count + 1, sizeof(problem));
+    verdict->problems[verdict->problem_count++] = problem;
+}
+
+/* Add a problem that has no figures, and at most one word. */
+static void
+add_plain(struct judge *judge, enum problem_code code,
+          const struct verdict_node *node, const char *word)
+{
+    add(judge, (struct problem){
+                   .code = code, .node = node, .words = {bytes_str(word)}});
 }
 
 struct datum
@@ -63,31 +73,19 @@ verdict_is_silent(const struct verdict_node *node)
             !datum_bool(node->row, "reachable"));
 }
 
-bool
-verdict_is_expiry(const char *error)
-{
-    return error != NULL && strstr(error, "certificate has expired") != NULL;
-}
-
 /* Return true if a certificate keeps the node that gave this answer from that
  * row. A handshake also fails with a node that is frozen or dead. */
 static bool
 fails_tls_with(struct datum answer, struct datum row)
 {
     struct datum findings = datum_find(answer, "findings");
-    const char *host = datum_text(row, "host");
-    struct verdict_text part;
 
-    (void)snprintf(part.text, sizeof(part.text),
-                   strchr(host, ':') != NULL ? " at [%s]:%lld: TLS fails ("
-                                             : " at %s:%lld: TLS fails (",
-                   host, (long long)datum_int(row, "bus_port"));
     for (size_t i = 0; i < datum_count(findings); i++) {
-        const char *at =
-            strstr(datum_text(datum_at(findings, i), "text"), part.text);
-        const char *word = at != NULL ? strstr(at, "certificate") : NULL;
+        struct reported reported = reported_finding(datum_at(findings, i));
 
-        if (word != NULL && word < at + strcspn(at, ")")) return true;
+        if (reported.code == FINDING_PEER_CERTIFICATE &&
+            reported_cannot_dial(&reported, row))
+            return true;
     }
     return false;
 }
@@ -98,7 +96,7 @@ verdict_is_cut_off_by_tls(const struct verdict_input *input,
 {
     if (datum_bool(node->row, "self") || datum_bool(node->row, "reachable"))
         return false;
-    return (!node->is_heard && verdict_is_expiry(node->error)) ||
+    return (!node->is_heard && matcher_is_expiry(node->error)) ||
            fails_tls_with(input->status, node->row);
 }
 
@@ -183,10 +181,19 @@ verdict_label(const struct verdict_input *input, struct datum row)
                                      : verdict_name(row);
 }
 
-/* ---- what is wrong ---- */
+void
+verdict_put_problem(const struct verdict_input *input,
+                    const struct problem *problem, struct buf *out)
+{
+    if (problem->node != NULL)
+        buf_must_printf(out, "%s",
+                        problem_shows_address(problem->code)
+                            ? verdict_place(input, problem->node->row).text
+                            : verdict_label(input, problem->node->row).text);
+    problem_put_predicate(problem, PROBLEM_OF_ONE, out);
+}
 
-#define PLACE(node) (verdict_place(judge->input, (node)->row).text)
-#define LABEL(node) (verdict_label(judge->input, (node)->row).text)
+/* ---- what is wrong ---- */
 
 static void
 check_state(struct judge *judge, const struct verdict_node *node)
@@ -194,49 +201,40 @@ check_state(struct judge *judge, const struct verdict_node *node)
     struct verdict_text state = verdict_state(judge->input, node);
 
     if (verdict_is_loading(node)) {
-        problem(judge, "%s is loading its data: %lld%%", PLACE(node),
-                (long long)datum_int(verdict_own_row(node), "loaded_percent"));
+        add(judge, (struct problem){.code = PROBLEM_LOADING,
+                                    .node = node,
+                                    .figures = {datum_int(verdict_own_row(node),
+                                                          "loaded_percent")}});
         return;
     }
     /* Its row is then from the first node's last run. */
     if (verdict_is_blind(judge->input) && node->is_heard &&
         node->answer.value == NULL)
         return;
-    if (!node->is_heard && strstr(node->error, "hostname mismatch") != NULL) {
-        problem(judge,
-                "%s runs, but its TLS certificate does not cover that "
-                "host. Reissue it with the host, and send the server SIGHUP",
-                PLACE(node));
+    if (!node->is_heard && matcher_is_wrong_host(node->error)) {
+        add_plain(judge, PROBLEM_CERTIFICATE_LACKS_HOST, node, "");
         return;
     }
-    if (!node->is_heard && verdict_is_expiry(node->error)) {
-        problem(judge,
-                "%s runs, but its TLS certificate has expired. Replace the "
-                "files, and send the server SIGHUP",
-                PLACE(node));
+    if (!node->is_heard && matcher_is_expiry(node->error)) {
+        add_plain(judge, PROBLEM_CERTIFICATE_EXPIRED, node, "");
         return;
     }
     /* on probation it has all its copies, and serves them */
-    if (!verdict_is_normal(&state) && strcmp(state.text, "PROBATION") != 0) {
-        problem(judge, "%s is %s", PLACE(node), state.text);
-    }
-    if (!node->is_heard) problem(judge, "%s: %s", LABEL(node), node->error);
-    if (datum_is(node->answer, "standing", "twin")) {
-        problem(judge,
-                "%s: another node has its id (a copied data "
-                "directory?); this one refuses requests",
-                LABEL(node));
-    } else if (datum_bool(node->answer, "loading")) {
-        problem(judge, "%s is loading: it is not yet in a ring", LABEL(node));
-    } else if (datum_is(node->answer, "standing", "cut-off")) {
-        problem(judge, "%s has not reached any other node since it started",
-                LABEL(node));
-    } else if (datum_int(node->answer, "moves_restored_keys") != 0) {
-        problem(judge,
-                "%s is moving restored keys to their slots; a write to one of "
-                "them would replace it",
-                LABEL(node));
-    }
+    if (!verdict_is_normal(&state) && strcmp(state.text, "PROBATION") != 0)
+        add_plain(judge, PROBLEM_NOT_UP, node, state.text);
+    if (!node->is_heard)
+        add_plain(judge,
+                  node->is_displaced ? PROBLEM_OTHER_NODE_ANSWERS
+                                     : PROBLEM_NO_ANSWER,
+                  node, node->error);
+    if (datum_is(node->answer, "standing", "twin"))
+        add_plain(judge, PROBLEM_TWIN, node, "");
+    else if (datum_bool(node->answer, "loading"))
+        add_plain(judge, PROBLEM_NOT_IN_RING, node, "");
+    else if (datum_is(node->answer, "standing", "cut-off"))
+        add_plain(judge, PROBLEM_CUT_OFF, node, "");
+    else if (datum_int(node->answer, "moves_restored_keys") != 0)
+        add_plain(judge, PROBLEM_MOVING_RESTORED_KEYS, node, "");
 }
 
 static void
@@ -258,58 +256,52 @@ is_unusable(struct datum finding)
     return datum_is(finding, "kind", "unusable");
 }
 
-/* The other "failing" findings are estimates for an outage, and count slots. */
 static bool
 is_stuck_transaction(struct datum finding)
 {
-    return datum_is(finding, "kind", "failing") &&
-           datum_int(finding, "slots") == 0;
+    return reported_finding(finding).code == FINDING_TRANSACTIONS_STUCK;
 }
 
-static const char *
-first_finding(const struct verdict_node *node, finding_test *test)
+/* The problem quotes the finding's summary; its remedy is printed below. */
+static void
+check_finding(struct judge *judge, const struct verdict_node *node,
+              finding_test *test, enum problem_code code)
 {
     struct datum findings = datum_find(node->answer, "findings");
 
     for (size_t i = 0; i < datum_count(findings); i++) {
-        if (test(datum_at(findings, i)))
-            return datum_text(datum_at(findings, i), "text");
+        struct datum finding = datum_at(findings, i);
+
+        if (!test(finding)) continue;
+        add(judge,
+            (struct problem){.code = code,
+                             .node = node,
+                             .words = {reported_finding(finding).summary}});
+        return;
     }
-    return NULL;
-}
-
-/* The problem is the finding's first sentence; its remedy is printed below. */
-static void
-check_finding(struct judge *judge, const struct verdict_node *node,
-              finding_test *test)
-{
-    const char *text = first_finding(node, test), *end;
-
-    if (text == NULL) return;
-    end = strstr(text, ". ");
-    problem(judge, "%s: %.*s", LABEL(node),
-            (int)(end != NULL ? (size_t)(end - text) : strlen(text)), text);
 }
 
 static void
 check_room(struct judge *judge, const struct verdict_node *node)
 {
-    const char *why = datum_text(node->answer, "refuses_writes");
+    enum refusal refusal = reported_refusal(node->answer);
+    bool is_limit = refusal == REFUSAL_MEMORY || refusal == REFUSAL_TIER;
 
-    if (why[0] == '\0') return;
-    problem(judge, "%s refuses writes: %s%s", PLACE(node), why,
-            strstr(why, "max") != NULL ? " is reached" : "");
+    if (refusal == REFUSAL_NONE) return;
+    add_plain(judge, is_limit ? PROBLEM_LIMIT_REACHED : PROBLEM_REFUSES_WRITES,
+              node, datum_text(node->answer, "refuses_writes"));
 }
 
 static void
 check_figures(struct judge *judge, const struct verdict_node *node)
 {
     static const struct {
-        const char *name, *text;
+        const char *name;
+        enum problem_code code;
     } rows[] = {
-        {"unsettled", "slots not settled"},
-        {"dirty_slots", "dirty slots"},
-        {"hints", "hints waiting for delivery"},
+        {"unsettled", PROBLEM_UNSETTLED},
+        {"dirty_slots", PROBLEM_DIRTY_SLOTS},
+        {"hints", PROBLEM_HINTS},
     };
     size_t i;
 
@@ -318,8 +310,8 @@ check_figures(struct judge *judge, const struct verdict_node *node)
         int64_t value = datum_int(verdict_own_row(node), rows[i].name);
 
         if (value == 0) continue;
-        problem(judge, "%s: %lld %s", PLACE(node), (long long)value,
-                rows[i].text);
+        add(judge, (struct problem){
+                       .code = rows[i].code, .node = node, .count = value});
     }
 }
 
@@ -338,7 +330,7 @@ static void
 check_partial(struct judge *judge, const struct verdict_node *node)
 {
     struct datum rows = datum_find(node->answer, "nodes");
-    long long slots = (long long)datum_int(node->answer, "partial_slots");
+    int64_t slots = datum_int(node->answer, "partial_slots");
     struct buf down = {0}, numbers = {0};
     size_t i;
 
@@ -354,13 +346,11 @@ check_partial(struct judge *judge, const struct verdict_node *node)
                         (long long)datum_int(datum_at(rows, i), "number"));
     }
     if (down.used > 0) {
-        problem(judge,
-                "%s may lack writes: safe conditional writes to %lld "
-                "slots can be refused until %.*s returns, or is stopped and "
-                "then removed "
-                "with `kula-ctl remove%.*s --force`",
-                LABEL(node), slots, (int)down.used, down.data,
-                (int)numbers.used, numbers.data);
+        add(judge,
+            (struct problem){.code = PROBLEM_MAY_LACK_WRITES,
+                             .node = node,
+                             .figures = {slots},
+                             .words = {buf_bytes(&down), buf_bytes(&numbers)}});
     }
     buf_deinit(&numbers);
     buf_deinit(&down);
@@ -375,16 +365,10 @@ check_policy(struct judge *judge, const struct verdict_node *node)
 
     if (its[0] == '\0' || ours[0] == '\0') return;
     if (strcmp(its, ours) != 0)
-        problem(judge,
-                "%s has another maxmemory-policy: %s; give all nodes the same "
-                "one and reload them, or use 'kula-ctl config set'",
-                LABEL(node), its);
+        add_plain(judge, PROBLEM_POLICY_DIFFERS, node, its);
     if (datum_int(judge->input->status, "eviction_rules_digest") !=
         datum_int(node->answer, "eviction_rules_digest"))
-        problem(judge,
-                "%s has other eviction rules; compare KULA.PREFIX LIST and "
-                "KULA.DATABASE LIST",
-                LABEL(node));
+        add_plain(judge, PROBLEM_EVICTION_RULES_DIFFER, node, "");
 }
 
 /* Nodes with different homes forward writes to each other. */
@@ -400,7 +384,7 @@ check_home(struct judge *judge, const struct verdict_node *node)
     if (!datum_is(node->answer, "scope", datum_text(first, "scope")) ||
         !datum_is(node->answer, "home_datacenter",
                   datum_text(first, "home_datacenter"))) {
-        problem(judge, "%s has another scope or home-datacenter", LABEL(node));
+        add_plain(judge, PROBLEM_HOME_DIFFERS, node, "");
     }
 }
 
@@ -408,10 +392,8 @@ static void
 check_datacenter(struct judge *judge, const struct verdict_node *node)
 {
     if (!datum_bool(node->answer, "outside_replicas")) return;
-    problem(judge,
-            "%s gets no slots: replicas does not name its data "
-            "centre '%s'",
-            PLACE(node), datum_text(verdict_own_row(node), "datacenter"));
+    add_plain(judge, PROBLEM_OUTSIDE_REPLICAS, node,
+              datum_text(verdict_own_row(node), "datacenter"));
 }
 
 static bool
@@ -448,19 +430,25 @@ check_view(struct judge *judge, const struct verdict_node *node)
         if (!datum_is(row, "health", "up") &&
             !datum_is(known, "health", datum_text(row, "health")) &&
             !datum_bool(node->row, "self")) {
-            problem(judge, "%s sees %s as %s", LABEL(node), other.text,
-                    datum_text(row, "health"));
+            add(judge, (struct problem){
+                           .code = PROBLEM_VIEW_DIFFERS,
+                           .node = node,
+                           .words = {bytes_str(other.text),
+                                     bytes_str(datum_text(row, "health"))}});
         } else if (datum_is(row, "health", "up") &&
                    !datum_bool(row, "reachable")) {
-            problem(judge, "%s can't reach %s (bus address %s port %lld)",
-                    LABEL(node), other.text, datum_text(row, "host"),
-                    (long long)datum_int(row, "bus_port"));
+            add(judge, (struct problem){
+                           .code = PROBLEM_CANNOT_REACH,
+                           .node = node,
+                           .figures = {datum_int(row, "bus_port")},
+                           .words = {bytes_str(other.text),
+                                     bytes_str(datum_text(row, "host"))}});
         }
     }
     if (node->answer.value != NULL &&
         strcmp(datum_text(node->answer, "map_hash"),
                datum_text(first, "map_hash")) != 0) {
-        problem(judge, "%s has a different ring map", LABEL(node));
+        add_plain(judge, PROBLEM_MAP_DIFFERS, node, "");
     }
 }
 
@@ -479,28 +467,32 @@ static void
 check_ring(struct judge *judge)
 {
     struct datum first = judge->input->status;
-    long long pending = (long long)datum_int(first, "pending");
+    int64_t pending = datum_int(first, "pending");
     int64_t wanted = datum_int(first, "copies_wanted");
     int64_t least = datum_int(first, "copies_least");
     int64_t members = judge->input->count;
 
     if (judge->input->expected_count > 0 &&
         members != judge->input->expected_count) {
-        problem(judge, "there are %lld nodes, not %lld", (long long)members,
-                (long long)judge->input->expected_count);
+        add(judge, (struct problem){
+                       .code = PROBLEM_NODE_COUNT,
+                       .figures = {members, judge->input->expected_count}});
     }
     if (pending > 0) {
-        problem(judge, "%lld slots are moving; see 'kula-ctl jobs'", pending);
+        add(judge, (struct problem){.code = PROBLEM_SLOTS_MOVING,
+                                    .figures = {pending}});
     } else if (datum_bool(judge->input->topology, "busy")) {
-        problem(judge, "a change is in progress; see 'kula-ctl jobs'");
+        add_plain(judge, PROBLEM_CHANGE_RUNNING, NULL, "");
     }
     if (!home_exists(first)) {
-        problem(judge, "no node is in the home data centre %s",
-                datum_text(first, "home_datacenter"));
+        add_plain(judge, PROBLEM_HOME_EMPTY, NULL,
+                  datum_text(first, "home_datacenter"));
     }
     if (least < wanted && !datum_bool(first, "loading")) {
-        problem(judge, "some slots have %lld cop%s, not %lld", (long long)least,
-                least == 1 ? "y" : "ies", (long long)wanted);
+        add(judge, (struct problem){
+                       .code = PROBLEM_FEW_COPIES,
+                       .figures = {least, wanted},
+                       .words = {bytes_str(least == 1 ? "copy" : "copies")}});
     }
 }
 
@@ -518,10 +510,8 @@ check_majority(struct judge *judge)
         up += datum_is(node->row, "health", "up") || verdict_is_loading(node);
     }
     if (members == 0 || 2 * up > members) return;
-    problem(judge,
-            "no majority (%u of %u members up), so no node can join or leave; "
-            "see \"Recover from a lost majority\" in reference/membership.md",
-            up, members);
+    add(judge, (struct problem){.code = PROBLEM_NO_MAJORITY,
+                                .figures = {up, members}});
 }
 
 static void
@@ -530,7 +520,8 @@ check(struct judge *judge)
     uint32_t i;
 
     for (i = 0; i < judge->input->count; i++)
-        check_finding(judge, &judge->input->nodes[i], is_unusable);
+        check_finding(judge, &judge->input->nodes[i], is_unusable,
+                      PROBLEM_UNUSABLE);
     check_states(judge, true); /* the others' states often follow from these */
     check_states(judge, false);
     if (verdict_is_blind(judge->input)) return;
@@ -580,10 +571,21 @@ verdict_judge(const struct verdict_input *input)
     for (uint32_t i = 0; i < input->count; i++) {
         /* A stuck transaction fails commands although all nodes are up. */
         if (judge.verdict.problem_count == 0)
-            check_finding(&judge, &input->nodes[i], is_stuck_transaction);
+            check_finding(&judge, &input->nodes[i], is_stuck_transaction,
+                          PROBLEM_TRANSACTIONS_STUCK);
         judge.verdict.is_degraded |= reports_degradation(&input->nodes[i]);
     }
     return judge.verdict;
+}
+
+void
+verdict_deinit(struct verdict *verdict)
+{
+    for (uint32_t i = 0; i < verdict->problem_count; i++) {
+        mem_free(verdict->problems[i].copies[0]);
+        mem_free(verdict->problems[i].copies[1]);
+    }
+    mem_free(verdict->problems);
 }
 
 const char *

@@ -6,14 +6,15 @@
 #ifndef CLUSTER_DIAGNOSIS_VERDICT_H
 #define CLUSTER_DIAGNOSIS_VERDICT_H
 
-#include "base/buf.h"
 #include "cluster/diagnosis/datum.h"
+#include "cluster/diagnosis/problem.h"
 
 /* A member that has not been removed. */
 struct verdict_node {
     struct datum row;    /* in the first node's list */
     struct datum answer; /* its own KULA.STATUS; may be absent */
     bool is_heard;       /* it has answered, or the first node vouches for it */
+    bool is_displaced;   /* another node answers at its address */
     const char *error;   /* why it is not heard */
 };
 
@@ -26,7 +27,7 @@ struct verdict_input {
 };
 
 struct verdict {
-    struct buf problems; /* owned; each ends with a zero byte */
+    struct problem *problems; /* owned, with their words */
     uint32_t problem_count;
     bool is_degraded;
 };
@@ -37,6 +38,10 @@ struct verdict_text {
 
 /* The most important problem comes first. */
 struct verdict verdict_judge(const struct verdict_input *input);
+void verdict_deinit(struct verdict *verdict);
+/* Append the problem's text. */
+void verdict_put_problem(const struct verdict_input *input,
+                         const struct problem *problem, struct buf *out);
 /* HEALTHY, DEGRADED or NOT HEALTHY. */
 const char *verdict_word(const struct verdict *verdict);
 /* Return true if a finding of this kind makes the ring DEGRADED. */
@@ -51,9 +56,6 @@ bool verdict_is_loading(const struct verdict_node *node);
 bool verdict_is_blind(const struct verdict_input *input);
 /* Return true if it answers neither the asker nor the first node. */
 bool verdict_is_silent(const struct verdict_node *node);
-/* Return true if this error of a connection is the server's expired
- * certificate. */
-bool verdict_is_expiry(const char *error);
 /* Return true if a certificate is why the first node has no link to it. */
 bool verdict_is_cut_off_by_tls(const struct verdict_input *input,
                                const struct verdict_node *node);

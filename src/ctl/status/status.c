@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "cluster/diagnosis/headline.h"
+#include "cluster/diagnosis/reported.h"
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/status/status_dc.h"
@@ -166,10 +167,8 @@ put_small_nodes(const struct status *status, struct buf *out)
 static bool
 misses_writes(const struct status *status, const struct gathered *node)
 {
-    const char *why = value_text(node->answer, "refuses_writes");
-
-    return status->gather.count > 1 && why[0] != '\0' &&
-           strstr(why, "max") == NULL && strstr(why, "another owner") == NULL;
+    return status->gather.count > 1 &&
+           reported_refusal(value_datum(node->answer)) == REFUSAL_DISK;
 }
 
 static void
@@ -227,8 +226,7 @@ put_problems(const struct headline *headline, struct buf *out)
     const char *at = headline->lines.data;
     uint32_t count = headline->line_count;
 
-    if (count == 0 || (count == 1 && strstr(headline->text.data, at) != NULL))
-        return;
+    if (count == 0 || (count == 1 && headline->quotes_line)) return;
     buf_must_add(out, "\n", 1);
     for (uint32_t i = 0; i < count && i < LINES_MAX; i++, at += strlen(at) + 1)
         buf_must_printf(out, "- %s\n", at);
@@ -324,6 +322,36 @@ json_node(const struct status *status, const struct gathered *node,
     json_close(json, '}');
 }
 
+/* `problems` has always held strings, so the codes have an array beside it. */
+static void
+json_problems(const struct status *status, struct json *json)
+{
+    const struct verdict *verdict = &status->verdict;
+    struct buf text = {0};
+
+    json_open(json, "problems", '[');
+    for (uint32_t i = 0; i < verdict->problem_count; i++) {
+        text.used = 0;
+        verdict_put_problem(&status->input, &verdict->problems[i], &text);
+        json_bytes(json, NULL, buf_bytes(&text));
+    }
+    json_close(json, ']');
+    buf_deinit(&text);
+    json_open(json, "problem_codes", '[');
+    for (uint32_t i = 0; i < verdict->problem_count; i++) {
+        const struct problem *problem = &verdict->problems[i];
+
+        json_open(json, NULL, '{');
+        json_text(json, "code", problem_name(problem->code));
+        json_open(json, "nodes", '[');
+        if (problem->node != NULL)
+            json_int(json, NULL, datum_int(problem->node->row, "number"));
+        json_close(json, ']');
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+}
+
 static void
 write_json(const struct status *status, struct buf *out)
 {
@@ -332,7 +360,6 @@ write_json(const struct status *status, struct buf *out)
         "copies_wanted", "copies_least", "copies_most", "pending",
     };
     const redisReply *first = status->gather.status;
-    const char *at = status->verdict.problems.data;
     struct json json;
     uint32_t i;
 
@@ -352,12 +379,7 @@ write_json(const struct status *status, struct buf *out)
     json_text(&json, "map_hash", value_text(first, "map_hash"));
     status_dc_write_json(&status->gather, &json);
     json_text(&json, "headline", status->headline.text.data);
-    json_open(&json, "problems", '[');
-    for (i = 0; i < status->verdict.problem_count; i++) {
-        json_text(&json, NULL, at);
-        at += strlen(at) + 1;
-    }
-    json_close(&json, ']');
+    json_problems(status, &json);
     status_findings_write_json(&status->input, &status->gather, status->ctl,
                                &json);
     status_vitals_write_suspects(&status->gather, &json);
@@ -370,21 +392,19 @@ write_json(const struct status *status, struct buf *out)
 
 /* ---- once, or until it is healthy ---- */
 
-/* A node that lost its directory answers at the old member's address. */
-static void
-discard_foreign_answers(struct gather *gather)
+/* A node that lost its directory answers at the old member's address. Return
+ * true if that was so. */
+static bool
+discard_foreign_answer(struct gathered *node)
 {
-    for (uint32_t i = 0; i < gather->count; i++) {
-        struct gathered *node = &gather->nodes[i];
-
-        if (value_is(node->row, "health", "up") ||
-            value_is(own_row(node), "id", value_text(node->row, "id")))
-            continue;
-        freeReplyObject(node->answer);
-        node->answer = NULL;
-        (void)snprintf(node->error, sizeof(node->error),
-                       "another node answers at its address");
-    }
+    if (value_is(node->row, "health", "up") ||
+        value_is(own_row(node), "id", value_text(node->row, "id")))
+        return false;
+    freeReplyObject(node->answer);
+    node->answer = NULL;
+    (void)snprintf(node->error, sizeof(node->error),
+                   "another node answers at its address");
+    return true;
 }
 
 /* From outside the ring's network, the first node vouches for the others. */
@@ -402,7 +422,8 @@ judge(struct status *status)
         .count = gather->count,
         .expected_count = status->ctl->nodes};
     for (uint32_t i = 0; i < gather->count; i++) {
-        const struct gathered *node = &gather->nodes[i];
+        struct gathered *node = &gather->nodes[i];
+        bool is_displaced = discard_foreign_answer(node);
 
         status->input.nodes[i] = (struct verdict_node){
             .row = value_datum(node->row),
@@ -410,6 +431,7 @@ judge(struct status *status)
             .is_heard =
                 node->answer != NULL ||
                 (status->is_outside && value_bool(node->row, "reachable")),
+            .is_displaced = is_displaced,
             .error = node->error};
     }
     status->verdict = verdict_judge(&status->input);
@@ -458,7 +480,6 @@ look(struct status *status, const struct ctl *ctl)
     ctl = status->ctl;
     status->is_outside =
         status->gather.missing > 0 && gather_is_outside(&status->gather, ctl);
-    discard_foreign_answers(&status->gather);
     status->topology =
         peer_try(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"});
     status->feature = peer_try(ctl, 1, (const char *[]){"KULA.FEATURE"});
@@ -473,15 +494,21 @@ status_deinit(struct status *status)
     mem_free(status->input.nodes);
     freeReplyObject(status->topology);
     freeReplyObject(status->feature);
-    buf_deinit(&status->verdict.problems);
+    verdict_deinit(&status->verdict);
     headline_deinit(&status->headline);
 }
 
-static const char *
-first_problem(const struct status *status)
+static void
+copy_first_problem(const struct status *status, char first[CTL_ERROR_MAX])
 {
-    return status->verdict.problem_count > 0 ? status->verdict.problems.data
-                                             : status->gather.error;
+    struct buf text = {0};
+
+    if (status->verdict.problem_count > 0)
+        verdict_put_problem(&status->input, status->verdict.problems, &text);
+    buf_must_add(&text, "", 1);
+    (void)snprintf(first, CTL_ERROR_MAX, "%s",
+                   text.used > 1 ? text.data : status->gather.error);
+    buf_deinit(&text);
 }
 
 bool
@@ -490,7 +517,7 @@ status_is_healthy(const struct ctl *ctl, char first[CTL_ERROR_MAX])
     struct status status;
     int code = look(&status, ctl);
 
-    (void)snprintf(first, CTL_ERROR_MAX, "%s", first_problem(&status));
+    copy_first_problem(&status, first);
     status_deinit(&status);
     return code == CTL_OK;
 }
@@ -511,7 +538,10 @@ status_run(struct ctl *ctl)
     int code = look(&status, ctl);
 
     while (ctl->wait_ms >= 0 && may_change(code) && wait_pause(end_ms)) {
-        wait_explain(&due_ms, "%s", first_problem(&status));
+        char first[CTL_ERROR_MAX];
+
+        copy_first_problem(&status, first);
+        wait_explain(&due_ms, "%s", first);
         status_deinit(&status);
         code = look(&status, ctl);
     }

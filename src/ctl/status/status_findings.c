@@ -1,6 +1,7 @@
 #include "ctl/status/status_findings.h"
 
 #include "cluster/diagnosis/advice.h"
+#include "cluster/diagnosis/finding.h"
 #include "ctl/status/status_settings.h"
 #include "ctl/table.h"
 
@@ -57,26 +58,30 @@ put_sentences(struct bytes text, struct buf *out)
     }
 }
 
-/* `finding` supplies the figures, and may be NULL. */
 static void
-put(void *self, const char *kind, struct bytes text, const char *command,
-    const void *finding)
+put(void *self, const struct advice *advice)
 {
     const struct output *output = self;
+    const char *kind = advice->kind;
     bool is_bad = !strcmp(kind, "failing") || !strcmp(kind, "full") ||
                   !strcmp(kind, "unusable");
     bool has_color = is_bad && output->ctl->has_color;
     struct buf line = {0};
 
-    put_command(output->ctl, command, &line);
+    put_command(output->ctl, advice->command, &line);
     if (output->json != NULL) {
         json_open(output->json, NULL, '{');
         json_text(output->json, "kind", kind);
-        json_bytes(output->json, "text", text);
+        json_text(output->json, "code", advice->code);
+        json_bytes(output->json, "text", advice->text);
         json_bytes(output->json, "command", buf_bytes(&line));
-        json_int(output->json, "slots", value_int(finding, "slots"));
+        json_int(output->json, "slots", value_int(advice->finding, "slots"));
         gather_json_strings(output->json, "failing",
-                            value_find(finding, "failing"));
+                            value_find(advice->finding, "failing"));
+        json_open(output->json, "nodes", '[');
+        for (size_t i = 0; i < advice->node_count; i++)
+            json_int(output->json, NULL, advice->nodes[i]);
+        json_close(output->json, ']');
         json_close(output->json, '}');
     } else {
         buf_must_printf(output->text, "%s%s",
@@ -84,7 +89,7 @@ put(void *self, const char *kind, struct bytes text, const char *command,
                         : !strcmp(kind, "note")  ? "Note: "
                                                  : "",
                         table_paint(TABLE_BAD, has_color));
-        put_sentences(text, output->text);
+        put_sentences(advice->text, output->text);
         buf_must_printf(output->text, "%s\n",
                         table_paint(TABLE_PLAIN, has_color));
         if (line.used > 0)
@@ -101,7 +106,11 @@ put_settings(struct output *output)
 
     status_settings_check(output->gather, output->ctl, &text);
     if (text.used > 0)
-        put(output, "warning", buf_bytes(&text), "kula-ctl config diff", NULL);
+        put(output,
+            &(struct advice){.kind = finding_kind(FINDING_SETTINGS_DIFFER),
+                             .code = finding_name(FINDING_SETTINGS_DIFFER),
+                             .text = buf_bytes(&text),
+                             .command = "kula-ctl config diff"});
     buf_deinit(&text);
 }
 

@@ -1,7 +1,7 @@
 /*
  * checks.h - the checks that other files add to a node's warnings and notes.
  *
- * To add one, write a function that calls finding_warn() or finding_note(), and
+ * To add one, write a function that calls finding_report(), and
  * list it in checks.c. It runs on worker 0 without any lock: once a second, and
  * in each tick while the node has a warning. The node may be loading, or have
  * no ring. Each new text is logged, so it must hold no figure that keeps

@@ -36,8 +36,9 @@ exposure_check(struct worker *worker, const struct diagnosis_sink *sink)
     if (settings_int(shared->settings, SETTING_TLS_PORT) != 0 &&
         atomic_load(&shared->facts.plain_links) > 0 &&
         worker_ring(worker) != NULL && has_remote_member(worker_ring(worker)))
-        finding_note(sink, "",
-                     "Clients use TLS, but data crosses the network between "
-                     "the nodes unencrypted. To encrypt it, see tls-cluster in "
-                     "reference/security.md.");
+        finding_report(
+            sink, FINDING_BUS_UNENCRYPTED, "",
+            "Clients use TLS, but data crosses the network between "
+            "the nodes unencrypted. To encrypt it, see tls-cluster in "
+            "reference/security.md.");
 }

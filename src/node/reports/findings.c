@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/diagnosis/diagnosis.h"
+#include "cluster/diagnosis/matcher.h"
 #include "cluster/member/condition.h"
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
@@ -93,6 +94,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         member->is_loading = view.is_loading;
         member->is_failed = !member->is_reachable && !view.is_loading &&
                             view.health != MEMBER_UP;
+        member->is_down = member->is_failed && view.health == MEMBER_DOWN;
         member->is_calling = health_is_called(ring, view.number);
         member->has_heir =
             member->is_failed && has_heir(ring_members(ring), &view);
@@ -133,10 +135,11 @@ put_finding(void *self, const struct finding *finding)
     struct reply *reply = output->reply;
     enum impact_class which;
 
-    if (finding_is_note(finding->kind) != output->wants_notes) return;
+    if (finding_is_note(finding_kind(finding->code)) != output->wants_notes)
+        return;
     output->count++;
-    reply_map(reply, 5);
-    control_put_text(reply, "kind", finding->kind);
+    reply_map(reply, 9);
+    control_put_text(reply, "kind", finding_kind(finding->code));
     control_put_text(reply, "text", finding->text);
     control_put_text(reply, "command", finding->command);
     control_put_int(reply, "slots", finding->slots);
@@ -146,6 +149,15 @@ put_finding(void *self, const struct finding *finding)
         if (finding->classes >> which & 1)
             reply_bulk_str(reply, diagnosis_class_name(which));
     }
+    control_put_text(reply, "code", finding_name(finding->code));
+    reply_bulk_str(reply, "nodes");
+    reply_array(reply, finding->node_count);
+    for (uint32_t i = 0; i < finding->node_count; i++)
+        reply_int(reply, finding->nodes[i]);
+    control_put_text(reply, "address",
+                     finding->address != NULL ? finding->address : "");
+    reply_bulk_str(reply, "summary");
+    reply_bulk(reply, bytes_of(finding->text, finding->summary_size));
 }
 
 /* Return why only-home-votes has no effect, or NULL. */
@@ -180,8 +192,9 @@ check_votes(const struct ring *ring, const struct ring_replicas *replicas,
                           : NULL;
 
     if (why != NULL)
-        finding_warn(&(struct diagnosis_sink){put_finding, output}, "",
-                     "only-home-votes has no effect. %s.", why);
+        finding_report(&(struct diagnosis_sink){put_finding, output},
+                       FINDING_HOME_VOTES_UNUSED, "",
+                       "only-home-votes has no effect. %s.", why);
 }
 
 static void
@@ -233,7 +246,8 @@ check_eviction_rules(const struct node *node, struct output *output)
 {
     const struct policy_rules *rules = policy_rules(node_shared(node)->store);
     char text[POLICY_NAME_WARNING_BYTES];
-    struct finding finding = {.kind = "warning", .text = text, .command = ""};
+    struct finding finding = {
+        .code = FINDING_EVICTION_PREFIX, .text = text, .command = ""};
 
     for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
         const struct policy_prefix *prefix = &rules->prefixes[i];
@@ -243,6 +257,7 @@ check_eviction_rules(const struct node *node, struct output *output)
     }
     if (node_ring(node) == NULL || !eviction_rules_are_uneven(node_ring(node)))
         return;
+    finding.code = FINDING_EVICTION_RULES_DIFFER;
     finding.text =
         "The nodes' configuration files have different eviction rules. Each "
         "applies to the whole ring, but only while a member's file has it.";
@@ -254,7 +269,9 @@ findings_reply(const struct node *node, const char *refuses_writes,
                struct reply *reply)
 {
     struct ring *ring = node_ring(node);
-    struct diagnosis_input input = {.refuses_writes = refuses_writes};
+    struct diagnosis_input input = {
+        .refusal =
+            matcher_refusal(refuses_writes != NULL ? refuses_writes : "")};
     struct output output = {.reply = reply};
     size_t place = reply_defer(reply);
 

@@ -2,7 +2,7 @@
  * Worker 0 dials every seed and member, so its links show what is wrong. It
  * writes the findings as text, which other threads copy under a lock.
  *
- * The kinds are described in diagnosis/diagnosis.h. A text must not contain a
+ * The codes are in diagnosis/finding_codes.h. A text must not contain a
  * figure that keeps changing, because each new text is logged.
  */
 #include "node/reports/mistakes.h"
@@ -12,7 +12,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "base/printable.h"
-#include "cluster/diagnosis/diagnosis.h"
+#include "cluster/diagnosis/matcher.h"
 #include "cluster/member/founding.h"
 #include "config/choices.h"
 #include "node/inside.h"
@@ -36,12 +36,23 @@ enum {
     LOG_AGAIN_MS = 60 * 1000, /* after a finding was last seen */
 };
 
+struct label {
+    char text[BUS_ADDRESS_MAX];
+};
+
+/* A copy of a struct finding that concerns at most one peer. */
+struct item {
+    enum finding_code code;
+    uint32_t peer; /* or RING_NOBODY */
+    struct label address;
+    size_t summary_size;
+    char text[FINDING_TEXT_BYTES], command[COMMAND_BYTES];
+};
+
 struct list {
     uint32_t count;
-    struct {
-        const char *kind;
-        char text[FINDING_TEXT_BYTES], command[COMMAND_BYTES];
-    } items[FINDINGS_MAX];
+    struct item
+        items[FINDINGS_MAX + 1]; /* the last takes those that do not fit */
 };
 
 struct mistakes {
@@ -64,40 +75,45 @@ struct mistakes {
     } logged[4 * FINDINGS_MAX];
 };
 
-static void add(struct mistakes *all, const char *kind, const char *format, ...)
-    PRINTF_LIKE(3, 4);
+static struct item *add(struct mistakes *all, enum finding_code code,
+                        const char *format, ...) PRINTF_LIKE(3, 4);
 
-static void
-add(struct mistakes *all, const char *kind, const char *format, ...)
+static struct item *
+add(struct mistakes *all, enum finding_code code, const char *format, ...)
 {
-    struct list *list = &all->found;
+    struct item *item = &all->found.items[all->found.count];
     va_list arguments;
     char text[FINDING_TEXT_BYTES];
 
-    if (list->count == FINDINGS_MAX) return;
-    list->items[list->count].kind = kind;
-    list->items[list->count].command[0] = '\0';
+    all->found.count += all->found.count < FINDINGS_MAX;
+    *item = (struct item){.code = code, .peer = RING_NOBODY};
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    printable_copy(list->items[list->count++].text, sizeof(text),
-                   bytes_str(text));
+    printable_copy(item->text, sizeof(text), bytes_str(text));
+    return item;
+}
+
+/* The text so far becomes the summary, which the verdict quotes. */
+static void
+add_remedy(struct item *item, const char *remedy)
+{
+    size_t size = strlen(item->text);
+
+    item->summary_size = size;
+    (void)snprintf(item->text + size, sizeof(item->text) - size, ". %s",
+                   remedy);
 }
 
 static void
 add_finding(void *self, const struct finding *finding)
 {
-    struct mistakes *all = self;
+    struct item *item = add(self, finding->code, "%s", finding->text);
 
-    if (all->found.count == FINDINGS_MAX) return;
-    add(all, finding->kind, "%s", finding->text);
-    (void)snprintf(all->found.items[all->found.count - 1].command,
-                   COMMAND_BYTES, "%s", finding->command);
+    if (finding->node_count > 0) item->peer = finding->nodes[0];
+    item->summary_size = min_u64(finding->summary_size, strlen(item->text));
+    (void)snprintf(item->command, COMMAND_BYTES, "%s", finding->command);
 }
-
-struct label {
-    char text[BUS_ADDRESS_MAX];
-};
 
 static struct label
 address_of(const char *host, uint16_t port)
@@ -212,12 +228,15 @@ is_own_address(const struct ring *ring, const struct label *address)
                   address->text) == 0;
 }
 
+/* A `member` of NULL is a seed. */
 static void
-add_dial(struct mistakes *all, const char *whom, struct label address,
-         const struct dial_fault *fault, bool is_calling)
+add_dial(struct mistakes *all, const struct member_view *member,
+         struct label address, const struct dial_fault *fault, bool is_calling)
 {
     bool has_detail = dial_texts[fault->cause].has_detail;
     const char *remedy = dial_texts[fault->cause].remedy;
+    enum finding_code code = FINDING_CANNOT_CONNECT;
+    struct item *item;
 
     if (!is_new_address(all, &address)) return;
     if (fault->cause == DIAL_NO_LISTENER &&
@@ -230,9 +249,17 @@ add_dial(struct mistakes *all, const char *whom, struct label address,
         remedy = "That node runs, and connects in the other direction. Open "
                  "the port in the firewalls of both, and check its bus-bind "
                  "and announce-address.";
-    add(all, "setup", "Cannot connect to %s at %s: %s%s%s%s. %s", whom,
-        address.text, dial_texts[fault->cause].cause, has_detail ? " (" : "",
-        has_detail ? fault->detail : "", has_detail ? ")" : "", remedy);
+    else if (fault->cause == DIAL_NO_LISTENER)
+        code = FINDING_PEER_NOT_LISTENING;
+    else if (fault->cause == DIAL_TLS &&
+             matcher_blames_certificate(fault->detail))
+        code = FINDING_PEER_CERTIFICATE;
+    item = add(all, code, "Cannot connect to %s at %s: %s%s%s%s. %s",
+               member != NULL ? name_of(member).text : "the seed", address.text,
+               dial_texts[fault->cause].cause, has_detail ? " (" : "",
+               has_detail ? fault->detail : "", has_detail ? ")" : "", remedy);
+    item->address = address;
+    if (member != NULL) item->peer = member->number;
 }
 
 /* A member that returns calls before it can be dialled again, and the fault is
@@ -270,15 +297,16 @@ check_members(struct mistakes *all)
             continue;
         address = address_of(view.facts->host, view.facts->bus_port);
         if (!bus_is_open(peer->dial.link) && is_lasting(all, &peer->dial.fault))
-            add_dial(all, name_of(&view).text, address, &peer->dial.fault,
+            add_dial(all, &view, address, &peer->dial.fault,
                      keeps_calling(all, peer));
         else if (peer->is_up && peer->unlinked_ms != 0 &&
                  all->worker->env->now_ms - peer->unlinked_ms >= UNCALLED_MS &&
                  is_new_address(all, &address))
-            add(all, "setup",
+            add(all, FINDING_PEER_ADDRESS_WRONG,
                 "Connections to %s fail at its announced address %s, although "
                 "it is up. Check its announce-address and bus-bind.",
-                name_of(&view).text, address.text);
+                name_of(&view).text, address.text)
+                ->peer = view.number;
     }
 }
 
@@ -310,11 +338,11 @@ check_seeds(struct mistakes *all, bool is_alone)
         if (is_lasting(all, fault) &&
             (is_alone || dial_texts[fault->cause].is_certain) &&
             (peer == NULL || !bus_is_open(peer->dial.link)))
-            add_dial(all, "the seed", seed_address(worker, i), fault, false);
+            add_dial(all, NULL, seed_address(worker, i), fault, false);
     }
     if (has_remote && all->host.is_bus_local &&
         !atomic_load(&worker->node->ring->was_called))
-        add(all, "setup",
+        add(all, FINDING_BUS_ON_LOOPBACK,
             "The bus listens only on loopback, so the seeds on other machines "
             "cannot connect to this node. Set bus-bind to its address, and set "
             "ring-secret.");
@@ -337,7 +365,7 @@ check_callers(struct mistakes *all, bool is_expected)
         all->uncalled_ms = now_ms;
     } else if (now_ms - all->uncalled_ms >= UNCALLED_MS &&
                members_find(ring->members, &ring->link.self, &self)) {
-        add(all, "setup",
+        add(all, FINDING_BUS_NOT_CALLED,
             "This node reaches other nodes, but none has connected to it at "
             "%s. Open that port in the firewall, and check bus-bind and "
             "announce-address.",
@@ -351,23 +379,25 @@ static void
 check_founding(struct mistakes *all, const struct founding_state *state)
 {
     if (state->wait == FOUNDING_KEEPS_KEYS)
-        add(all, "unusable",
-            "This node does not join the ring of its seeds, because that "
-            "would lose the keys that it has loaded. Empty its data directory, "
+        add_remedy(
+            add(all, FINDING_KEYS_PREVENT_JOIN,
+                "This node does not join the ring of its seeds, because that "
+                "would lose the keys that it has loaded"),
+            "Empty its data directory, "
             "or start it before the other nodes.");
     if (all->worker->env->now_ms - all->started_ms < PATIENCE_MS) return;
     if (state->wait == FOUNDING_FEW_NODES)
-        add(all, "setup",
+        add(all, FINDING_NO_RING_YET,
             "There is no ring yet: bootstrap-expect requires %u nodes, and "
             "this node has found %u. Start the others.",
             state->wanted, state->heard);
     else if (state->wait == FOUNDING_FEW_SEEDS)
-        add(all, "setup",
+        add(all, FINDING_NO_RING_YET,
             "There is no ring yet: founding one takes a majority of "
             "ring-seeds, and this node reaches %u of %u.",
             state->heard, state->wanted);
     else if (state->wait == FOUNDING_FOR_KEYS)
-        add(all, "setup",
+        add(all, FINDING_NO_RING_YET,
             "There is no ring yet: another node has loaded keys, so it must "
             "be the founder. See the status of that node.");
 }
@@ -389,13 +419,15 @@ check_rivals(struct mistakes *all, const struct founding_state *state)
             !founding_seed_is_rival(worker->node->ring->members, i, &seed->id))
             continue;
         count++;
-        add(all, "unusable",
-            "The seed at %s belongs to another ring of the same name, so its "
-            "clients see other data. %s",
-            seed_address(worker, i).text, remedy);
+        add_remedy(add(all, FINDING_SEED_IN_OTHER_RING,
+                       "The seed at %s belongs to another ring of the same "
+                       "name, so its "
+                       "clients see other data",
+                       seed_address(worker, i).text),
+                   remedy);
     }
     if (count == 0 && state->has_met_rival)
-        add(all, "setup",
+        add(all, FINDING_OTHER_RING_CALLS,
             "A node of another ring of the same name connects to this one. %s",
             remedy);
 }
@@ -456,7 +488,7 @@ check_endpoint(struct mistakes *all, const struct member_view *self)
             continue;
         directive = find_shared_port(self, &view, &port);
         if (directive == NULL) continue;
-        add(all, "setup",
+        add(all, FINDING_ADDRESS_SHARED,
             "Several nodes announce the address %s to clients, which can reach "
             "only one of them there. Give each its own %s or "
             "client-announce-address.",
@@ -478,7 +510,7 @@ add_near_expiry(struct mistakes *all, int64_t left_s)
 {
     enum { DAY_S = 24 * 60 * 60 };
 
-    add(all, "setup",
+    add(all, FINDING_CERTIFICATE_EXPIRING,
         "A TLS certificate or its CA expires within %" PRId64 " day%s. New TLS "
         "connections will then fail. Replace the files, and send the server "
         "SIGHUP.",
@@ -494,16 +526,19 @@ check_certificate(struct mistakes *all, const char *host)
     int64_t now_s = all->worker->env->host_ms / 1000;
 
     if (expiry_s != 0 && expiry_s < now_s)
-        add(all,
-            settings_int(shared->settings, SETTING_PORT) == 0 ? "unusable"
-                                                              : "certificate",
-            "A TLS certificate or its CA has expired, so new TLS connections "
-            "fail. Replace the files, and send the server SIGHUP.");
+        add_remedy(add(all,
+                       settings_int(shared->settings, SETTING_PORT) == 0
+                           ? FINDING_ONLY_PORT_EXPIRED
+                           : FINDING_CERTIFICATE_EXPIRED,
+                       "A TLS certificate or its CA has expired, so new TLS "
+                       "connections "
+                       "fail"),
+                   "Replace the files, and send the server SIGHUP.");
     else if (all->near_end_s != 0)
         add_near_expiry(all, all->near_end_s - now_s);
     if (host[0] != '\0' && directs_clients(shared->settings) &&
         all->host.certificate_misses(all->host.self, host))
-        add(all, "certificate",
+        add(all, FINDING_CERTIFICATE_LACKS_HOST,
             "The TLS certificate does not cover %s, where Sentinel and cluster "
             "clients are sent, so those that verify it cannot connect. Add it "
             "to the certificate, or set client-announce-address to a name that "
@@ -525,14 +560,14 @@ check_quorums(struct mistakes *all, const struct settings *settings,
     for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
         if (settings_is_set(settings, ids[i]) &&
             settings_int(settings, ids[i]) > copies)
-            add(all, "setup",
+            add(all, FINDING_QUORUM_EXCEEDS_COPIES,
                 "%s %" PRId64
                 " exceeds the number of copies, so it acts as %u.",
                 settings_name(ids[i]), settings_int(settings, ids[i]), copies);
     }
     if (settings_int(settings, SETTING_SLOPPY_QUORUM) > 0 &&
         settings_int(settings, SETTING_QUORUM_MODE) == QUORUM_STRICT)
-        add(all, "setup",
+        add(all, FINDING_SLOPPY_QUORUM_UNUSED,
             "With quorum-mode strict, sloppy-quorum applies only to prefixes "
             "and connections that choose sloppy mode.");
 }
@@ -555,18 +590,18 @@ check_limits(struct mistakes *all, const struct settings *settings)
         int64_t high = settings_int(settings, pairs[i][1]);
 
         if (high != 0 && low > high)
-            add(all, "setup",
+            add(all, FINDING_LIMITS_CONTRADICT,
                 "%s %" PRId64 " should not exceed %s %" PRId64 ".",
                 settings_name(pairs[i][0]), low, settings_name(pairs[i][1]),
                 high);
     }
     if (tier > 0 && tier >> 20 < TIER_MB_MIN)
-        add(all, "setup",
+        add(all, FINDING_TIER_TOO_SMALL,
             "disk-max-bytes is below %dmb, which leaves compaction little "
             "space, so writes may be refused. Raise it well above maxmemory.",
             TIER_MB_MIN);
     else if (tier > 0 && capacity < settings_int(settings, SETTING_MAXMEMORY))
-        add(all, "setup",
+        add(all, FINDING_TIER_TOO_SMALL,
             "disk-max-bytes limits all data, including that in memory, to "
             "%" PRId64 " MiB, which is less than maxmemory. Raise it well "
             "above maxmemory.",
@@ -637,7 +672,7 @@ check_seeds_left(struct mistakes *all)
         seeds += is_seed(worker, &view);
     }
     if (seeds < min_u64(listed, 2) && count > 1)
-        add(all, "setup",
+        add(all, FINDING_SEEDS_OUTDATED,
             "%s is in ring-seeds, so new hosts %s. List three members in the "
             "ring file, install it on every host, and restart one at a time.",
             seeds == 0 ? "No member" : "Only one member",
@@ -654,7 +689,7 @@ check_file_users(struct mistakes *all)
     if (!has_ring_file(all) || atomic_load(&shared->is_loading)) return;
     users_name_overridden(&shared->users, &names);
     if (names.used > 0)
-        add(all, "setup",
+        add(all, FINDING_USERS_DIFFER,
             "These users are not as the ring file defines them: %.*s. A "
             "restore, an ACL command or another node's file has changed them, "
             "and a reload does not undo that. To put a user's line in force, "
@@ -746,7 +781,7 @@ check_space(struct mistakes *all)
     const char *why = cmd_refuses_writes(all->worker->env);
     int64_t now_ms = all->worker->env->now_ms;
 
-    if (warning != NULL) add(all, "setup", "%s", warning);
+    if (warning != NULL) add(all, FINDING_DISK_SPACE_LOW, "%s", warning);
     if (why != NULL) {
         log_once(all, LOG_LEVEL_WARNING, "This node refuses writes:", why,
                  all->refusals_ended);
@@ -777,7 +812,7 @@ static bool
 has_warning(const struct list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
-        if (!finding_is_note(list->items[i].kind)) return true;
+        if (!finding_is_note(finding_kind(list->items[i].code))) return true;
     return false;
 }
 
@@ -799,8 +834,9 @@ mistakes_tick(struct node *node)
     lock_drop(&all->lock);
     for (uint32_t i = 0; i < all->found.count; i++)
         log_once(all,
-                 finding_is_note(all->found.items[i].kind) ? LOG_LEVEL_NOTICE
-                                                           : LOG_LEVEL_WARNING,
+                 finding_is_note(finding_kind(all->found.items[i].code))
+                     ? LOG_LEVEL_NOTICE
+                     : LOG_LEVEL_WARNING,
                  all->found.items[i].text, all->found.items[i].command, 0);
 }
 
@@ -812,9 +848,14 @@ mistakes_report(const struct node *node, const struct diagnosis_sink *sink)
     if (all == NULL) return;
     lock_take(&all->lock);
     for (uint32_t i = 0; i < all->published.count; i++) {
-        struct finding finding = {.kind = all->published.items[i].kind,
-                                  .text = all->published.items[i].text,
-                                  .command = all->published.items[i].command};
+        const struct item *item = &all->published.items[i];
+        struct finding finding = {.code = item->code,
+                                  .nodes = &item->peer,
+                                  .node_count = item->peer != RING_NOBODY,
+                                  .address = item->address.text,
+                                  .text = item->text,
+                                  .summary_size = item->summary_size,
+                                  .command = item->command};
 
         sink->take(sink->self, &finding);
     }

@@ -58,19 +58,22 @@ moved_node_check(struct worker *worker, const struct diagnosis_sink *sink)
     edit = find_edit(ring, &sharing);
     lock_drop(ring_lock(ring));
     if (edit == RACKS_OTHER_DATACENTER)
-        finding_warn(sink, "kula-ctl replace",
-                     "The datacenter has changed, but a member keeps the one "
-                     "in which it joined. Restore that line, or start an empty "
-                     "node in the new one and run 'kula-ctl replace'.");
+        finding_report(
+            sink, FINDING_DATACENTER_CHANGED, "kula-ctl replace",
+            "The datacenter has changed, but a member keeps the one "
+            "in which it joined. Restore that line, or start an empty "
+            "node in the new one and run 'kula-ctl replace'.");
     else if (sharing.used > 0)
-        finding_warn(sink, "kula-ctl rebalance",
-                     "The rack has changed since the copies were placed. %.*s "
-                     "When all racks are right, run 'kula-ctl rebalance'.",
-                     (int)sharing.used, sharing.data);
+        finding_report(
+            sink, FINDING_RACK_SHARES_COPIES, "kula-ctl rebalance",
+            "The rack has changed since the copies were placed. %.*s "
+            "When all racks are right, run 'kula-ctl rebalance'.",
+            (int)sharing.used, sharing.data);
     else if (edit == RACKS_OTHER_RACK)
-        finding_note(sink, "kula-ctl rebalance",
-                     "The rack has changed, but holds no second copy of this "
-                     "node's keys. To use it for later changes of members, run "
-                     "'kula-ctl rebalance'.");
+        finding_report(
+            sink, FINDING_RACK_CHANGED, "kula-ctl rebalance",
+            "The rack has changed, but holds no second copy of this "
+            "node's keys. To use it for later changes of members, run "
+            "'kula-ctl rebalance'.");
     buf_deinit(&sharing);
 }

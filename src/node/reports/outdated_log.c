@@ -38,10 +38,11 @@ outdated_log_report(const struct node *node, const struct diagnosis_sink *sink)
 
     if (ring != NULL &&
         atomic_load(&recovered_revival(ring_sets(ring))->has_happened))
-        finding_warn(sink, "",
-                     "The ring came back from commit logs that were all out of "
-                     "date. Later writes are lost, and "
-                     "deleted keys may be back. Flush the data or restore a "
-                     "backup if that matters. This warning ends after a day, "
-                     "or when the node restarts.");
+        finding_report(
+            sink, FINDING_LOGS_OUTDATED, "",
+            "The ring came back from commit logs that were all out of "
+            "date. Later writes are lost, and "
+            "deleted keys may be back. Flush the data or restore a "
+            "backup if that matters. This warning ends after a day, "
+            "or when the node restarts.");
 }

@@ -84,17 +84,18 @@ read_input(struct datum overview)
 }
 
 static void
-add_finding(void *health, const char *kind, struct bytes text,
-            const char *command, const void *finding)
+add_finding(void *health, const struct advice *advice)
 {
-    (void)finding;
-    if (verdict_degrades(kind) &&
+    if (verdict_degrades(advice->kind) &&
         json_string_length(json_object_get(health, "reason")) == 0)
-        (void)json_object_set_new(health, "reason", document_text(text));
+        (void)json_object_set_new(health, "reason",
+                                  document_text(advice->text));
     (void)json_array_append_new(
-        json_object_get(health, finding_is_note(kind) ? "notes" : "findings"),
-        json_pack("{s:s,s:o,s:s}", "kind", kind, "text", document_text(text),
-                  "command", command));
+        json_object_get(health,
+                        finding_is_note(advice->kind) ? "notes" : "findings"),
+        json_pack("{s:s,s:o,s:o,s:s}", "kind", advice->kind, "code",
+                  document_text(bytes_str(advice->code)), "text",
+                  document_text(advice->text), "command", advice->command));
 }
 
 static json_t *
@@ -108,23 +109,38 @@ make_lines(const char *at, uint32_t count)
 }
 
 static json_t *
+make_problem(const struct verdict_input *input, const struct problem *problem)
+{
+    struct buf text = {0};
+    json_t *value;
+
+    verdict_put_problem(input, problem, &text);
+    value = document_text(buf_bytes(&text));
+    buf_deinit(&text);
+    return value;
+}
+
+static json_t *
 make_health(const struct verdict_input *input)
 {
     struct verdict verdict = verdict_judge(input);
     struct headline headline = headline_make(input, &verdict);
-    const char *first = verdict.problem_count > 0 ? verdict.problems.data : "";
     json_t *health = json_pack(
-        "{s:s,s:o,s:o,s:o,s:o,s:[],s:[]}", "verdict", verdict_word(&verdict),
-        "reason", document_text(bytes_str(first)), "headline",
-        document_text(bytes_str(headline.text.data)), "problems",
-        make_lines(first, verdict.problem_count), "causes",
-        make_lines(headline.lines.data, headline.line_count), "findings",
-        "notes");
+        "{s:s,s:o,s:o,s:[],s:o,s:[],s:[]}", "verdict", verdict_word(&verdict),
+        "reason",
+        verdict.problem_count > 0 ? make_problem(input, verdict.problems)
+                                  : json_string(""),
+        "headline", document_text(bytes_str(headline.text.data)), "problems",
+        "causes", make_lines(headline.lines.data, headline.line_count),
+        "findings", "notes");
 
     headline_deinit(&headline);
+    for (uint32_t i = 0; i < verdict.problem_count; i++)
+        (void)json_array_append_new(json_object_get(health, "problems"),
+                                    make_problem(input, &verdict.problems[i]));
     advice_report(input, &(struct advice_sink){add_finding, health});
     advice_report_notes(input, &(struct advice_sink){add_finding, health});
-    buf_deinit(&verdict.problems);
+    verdict_deinit(&verdict);
     return health;
 }
 

@@ -41,7 +41,7 @@ default_save_report(enum default_save state, const struct settings *settings,
                     const struct diagnosis_sink *sink)
 {
     static const struct finding finding = {
-        .kind = "setup",
+        .code = FINDING_DEFAULT_SAVE_ENDED,
         .text = "Redis's default save rules ended when this node got a peer, "
                 "so the keys are in memory only. Configure appendonly yes on "
                 "every node and reload them, or save \"\" to accept that.",
@@ -54,8 +54,8 @@ default_save_report(enum default_save state, const struct settings *settings,
         sink->take(sink->self, &finding);
     else if (state == DEFAULT_SAVE_NONE &&
              !settings_is_set(settings, SETTING_APPENDONLY))
-        finding_note(sink, "",
-                     "The keys are only in memory, so a restart of all nodes "
-                     "loses them. Configure appendonly yes to keep them, or "
-                     "appendonly no to accept that.");
+        finding_report(sink, FINDING_MEMORY_ONLY, "",
+                       "The keys are only in memory, so a restart of all nodes "
+                       "loses them. Configure appendonly yes to keep them, or "
+                       "appendonly no to accept that.");
 }

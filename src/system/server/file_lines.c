@@ -136,10 +136,10 @@ report_line(const struct file_lines *lines, const struct node *node,
     switch (state) {
     case LINE_RESTART: add_name(&groups->restart, id); break;
     case LINE_REFUSED:
-        finding_warn(sink, "",
-                     "The reload could not apply %s: %s. Correct that, and "
-                     "reload again.",
-                     settings_name(id), lines->refusals[id]);
+        finding_report(sink, FINDING_LINE_REFUSED, "",
+                       "The reload could not apply %s: %s. Correct that, and "
+                       "reload again.",
+                       settings_name(id), lines->refusals[id]);
         break;
     case LINE_DEFERRED:
     case LINE_APPLIED: add_name(&groups->changed, id); break;
@@ -150,16 +150,18 @@ static void
 report_groups(struct groups *groups, const struct diagnosis_sink *sink)
 {
     if (groups->restart.used > 0)
-        finding_warn(sink, "", "These edits await a restart: %.*s.",
-                     (int)groups->restart.used, groups->restart.data);
+        finding_report(sink, FINDING_RESTART_NEEDED, "",
+                       "These edits await a restart: %.*s.",
+                       (int)groups->restart.used, groups->restart.data);
     if (groups->arguments.used > 0)
-        finding_note(sink, "", "The command line overrides the files' %.*s.",
-                     (int)groups->arguments.used, groups->arguments.data);
+        finding_report(sink, FINDING_ARGUMENTS_OVERRIDE, "",
+                       "The command line overrides the files' %.*s.",
+                       (int)groups->arguments.used, groups->arguments.data);
     if (groups->changed.used > 0)
-        finding_note(sink, "",
-                     "The running value is not the configured one for %.*s. "
-                     "CONFIG SET has changed it, or the log says why.",
-                     (int)groups->changed.used, groups->changed.data);
+        finding_report(sink, FINDING_VALUE_CHANGED, "",
+                       "The running value is not the configured one for %.*s. "
+                       "CONFIG SET has changed it, or the log says why.",
+                       (int)groups->changed.used, groups->changed.data);
     buf_deinit(&groups->restart);
     buf_deinit(&groups->arguments);
     buf_deinit(&groups->changed);
@@ -175,10 +177,11 @@ file_lines_report(struct file_lines *lines, struct node *node,
     overrides_find(node, overrides);
     lock_take(&lines->lock);
     if (lines->rejection != NULL)
-        finding_warn(sink, "",
-                     "The last reload failed and changed nothing, and a "
-                     "restart may fail too. Correct this, and reload again: %s",
-                     lines->rejection);
+        finding_report(
+            sink, FINDING_RELOAD_FAILED, "",
+            "The last reload failed and changed nothing, and a "
+            "restart may fail too. Correct this, and reload again: %s",
+            lines->rejection);
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         const struct line_hold *hold = &lines->holds[id];
 
@@ -186,7 +189,7 @@ file_lines_report(struct file_lines *lines, struct node *node,
         if (lines->values[id].is_from_arguments)
             add_name(&groups.arguments, id);
         if (hold->why != NULL) {
-            finding_warn(sink, "", "%s", hold->why);
+            finding_report(sink, FINDING_LINE_HELD, "", "%s", hold->why);
         } else if (overrides[id] == OVERRIDE_NONE ||
                    lines->states[id] == LINE_REFUSED) {
             report_line(lines, node, id, &groups, sink);

@@ -108,18 +108,19 @@ node_certificate_report(struct bytes left_out,
     while (next_word(&left_out, &name))
         add_shown(authority_is_name(name) ? &forbidden : &invalid, name);
     if (forbidden.used > 0)
-        finding_warn(sink, "kula-ctl rekey FOLDER",
-                     "The certificate omits %.*s, which a CA of the ring file "
-                     "forbids. List it in the file's tls-names, and complete a "
-                     "rekey.",
-                     (int)min_u64(forbidden.used, SHOWN_BYTES_MAX),
-                     forbidden.data);
+        finding_report(
+            sink, FINDING_CERTIFICATE_OMITS_NAME, "kula-ctl rekey FOLDER",
+            "The certificate omits %.*s, which a CA of the ring file "
+            "forbids. List it in the file's tls-names, and complete a "
+            "rekey.",
+            (int)min_u64(forbidden.used, SHOWN_BYTES_MAX), forbidden.data);
     if (invalid.used > 0)
-        finding_warn(sink, "",
-                     "The certificate omits %.*s, which is not a host name or "
-                     "an IP address. Correct tls-names or the announced "
-                     "address.",
-                     (int)min_u64(invalid.used, SHOWN_BYTES_MAX), invalid.data);
+        finding_report(
+            sink, FINDING_CERTIFICATE_OMITS_NAME, "",
+            "The certificate omits %.*s, which is not a host name or "
+            "an IP address. Correct tls-names or the announced "
+            "address.",
+            (int)min_u64(invalid.used, SHOWN_BYTES_MAX), invalid.data);
     buf_deinit(&forbidden);
     buf_deinit(&invalid);
 }

@@ -171,7 +171,7 @@ static void
 log_finding(void *self, const struct finding *finding)
 {
     (void)self;
-    if (finding_is_note(finding->kind)) return;
+    if (finding_is_note(finding_kind(finding->code))) return;
     log_line(LOG_LEVEL_WARNING, "reload: %s %s", finding->text,
              finding->command);
 }
@@ -251,7 +251,7 @@ reload_report(struct reload *reload, struct node *node,
               const struct diagnosis_sink *sink)
 {
     static const struct finding rotation = {
-        .kind = "setup",
+        .code = FINDING_OLD_SECRET_ACCEPTED,
         .text =
             "The ring secret has changed, and the old one is still accepted. "
             "When all nodes have reloaded, restart them one at a time.",

@@ -335,10 +335,10 @@ void
 tls_setup_report(struct tls_setup *setup, const struct diagnosis_sink *sink)
 {
     if (setup->has_failed)
-        finding_warn(sink, "",
-                     "The TLS certificates could not be loaded, so the "
-                     "previous ones stay in use. The log has the reason; "
-                     "correct it, and reload.");
+        finding_report(sink, FINDING_CERTIFICATE_NOT_LOADED, "",
+                       "The TLS certificates could not be loaded, so the "
+                       "previous ones stay in use. The log has the reason; "
+                       "correct it, and reload.");
     if (setup->signed_s == 0) return;
     lock_take(&setup->lock);
     node_certificate_report(buf_bytes(&setup->left_out), sink);

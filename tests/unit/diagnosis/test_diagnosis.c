@@ -62,8 +62,9 @@ take(void *self, const struct finding *finding)
                    finding->command);
     if (bed->findings == NULL) return;
     json_array_append_new(
-        bed->findings, json_pack("{s:s,s:s,s:i}", "kind", finding->kind, "text",
-                                 finding->text, "slots", (int)finding->slots));
+        bed->findings,
+        json_pack("{s:s,s:s,s:i}", "kind", finding_kind(finding->code), "text",
+                  finding->text, "slots", (int)finding->slots));
 }
 
 static const char *
@@ -294,12 +295,12 @@ CASE(diagnosis, names_the_limit_of_a_full_node)
     struct bed bed;
 
     bed_init(&bed, "abcd");
-    bed.input.refuses_writes = "maxmemory";
+    bed.input.refusal = REFUSAL_MEMORY;
     expect(&bed, "can fail on 75.0% of the keys, because c0 has reached");
     expect(&bed, "kula-ctl config set maxmemory SIZE\n");
-    bed.input.refuses_writes = "disk-max-bytes";
+    bed.input.refusal = REFUSAL_TIER;
     expect(&bed, "restart it with a higher limit.\n");
-    bed.input.refuses_writes = "No space left on device";
+    bed.input.refusal = REFUSAL_DISK;
     expect(&bed, "c0 cannot write its commit log");
     expect(&bed, "On 75.0% of the keys, writes fail if they need this node's");
 }

@@ -299,10 +299,10 @@ access_check(struct worker *worker, const struct diagnosis_sink *sink)
 {
     if (users_outlast_file(&worker_shared(worker)->users,
                            worker_env(worker)->wall_ms))
-        finding_warn(sink, "",
-                     "The files had users and now have none, so those users "
-                     "were kept. Restore the files and reload, or remove the "
-                     "users with ACL DELUSER.");
+        finding_report(sink, FINDING_USERS_KEPT, "",
+                       "The files had users and now have none, so those users "
+                       "were kept. Restore the files and reload, or remove the "
+                       "users with ACL DELUSER.");
 }
 
 /* A start removes users before the node can record an event. */

@@ -353,12 +353,13 @@ eviction_rules_report(const struct node *node,
         has_database |=
             overrides(policy_get_database(rules, db), own->databases[db]);
     if (has_prefix)
-        finding_note(sink, "",
-                     "KULA.PREFIX overrides a rule of eviction-policy-prefix.");
+        finding_report(
+            sink, FINDING_EVICTION_RULE_OVERRIDDEN, "",
+            "KULA.PREFIX overrides a rule of eviction-policy-prefix.");
     if (has_database)
-        finding_note(sink, "",
-                     "KULA.DATABASE overrides a rule of "
-                     "eviction-policy-database.");
+        finding_report(sink, FINDING_EVICTION_RULE_OVERRIDDEN, "",
+                       "KULA.DATABASE overrides a rule of "
+                       "eviction-policy-database.");
     mem_free(own);
 }
 

@@ -53,10 +53,10 @@ check_replicas(const struct check *check)
         return;
     (void)snprintf(command, sizeof(command), "kula-ctl replicas '%.*s'",
                    (int)check->value.size, check->value.data);
-    finding_note(check->sink, command,
-                 "The ring does not have the configured replicas '%.*s'. "
-                 "Correct the file, or change the ring:",
-                 (int)check->value.size, check->value.data);
+    finding_report(check->sink, FINDING_REPLICAS_UNAPPLIED, command,
+                   "The ring does not have the configured replicas '%.*s'. "
+                   "Correct the file, or change the ring:",
+                   (int)check->value.size, check->value.data);
 }
 
 static double
@@ -77,10 +77,10 @@ check_weight(const struct check *check)
     if (wanted <= 0 || fabs(wanted - check->self.facts->weight) < 0.001) return;
     (void)snprintf(command, sizeof(command), "kula-ctl weight %u %g",
                    check->self.number, wanted);
-    finding_note(check->sink, command,
-                 "Node %u has the weight %g, not its configured ring-weight. "
-                 "Correct the file, or change the ring:",
-                 check->self.number, check->self.facts->weight);
+    finding_report(check->sink, FINDING_WEIGHT_UNAPPLIED, command,
+                   "Node %u has the weight %g, not its configured ring-weight. "
+                   "Correct the file, or change the ring:",
+                   check->self.number, check->self.facts->weight);
 }
 
 /* Balancing changes the number of tokens a little. */
@@ -92,13 +92,13 @@ check_vnodes(const struct check *check)
     double wanted = number_of(check->value) * facts->weight;
 
     if (layout != NULL && layout_has_ranges(layout)) {
-        finding_note(check->sink, "",
-                     "vnodes does not apply to a ring of few replica sets.");
+        finding_report(check->sink, FINDING_VNODES_UNAPPLIED, "",
+                       "vnodes does not apply to a ring of few replica sets.");
     } else if (facts->token_count > 0 &&
                fabs(wanted - facts->token_count) > 1 + wanted / 4) {
-        finding_note(check->sink, "",
-                     "The node's tokens do not match the configured vnodes, "
-                     "which applies only when a node joins.");
+        finding_report(check->sink, FINDING_VNODES_UNAPPLIED, "",
+                       "The node's tokens do not match the configured vnodes, "
+                       "which applies only when a node joins.");
     }
 }
 
@@ -110,19 +110,19 @@ check_role(const struct check *check)
 
     if (is_spare == bytes_equal(check->value, BYTES_LIT("spare"))) return;
     if (!is_spare) {
-        finding_note(check->sink, "",
-                     "Node %u is no spare, despite its configured ring-role. "
-                     "If it was promoted or has replaced a node, delete that "
-                     "line.",
-                     check->self.number);
+        finding_report(check->sink, FINDING_ROLE_UNAPPLIED, "",
+                       "Node %u is no spare, despite its configured ring-role. "
+                       "If it was promoted or has replaced a node, delete that "
+                       "line.",
+                       check->self.number);
         return;
     }
     (void)snprintf(command, sizeof(command), "kula-ctl promote %u",
                    check->self.number);
-    finding_note(check->sink, command,
-                 "Node %u is a spare, despite its configured ring-role. "
-                 "Correct the file, or change the ring:",
-                 check->self.number);
+    finding_report(check->sink, FINDING_ROLE_UNAPPLIED, command,
+                   "Node %u is a spare, despite its configured ring-role. "
+                   "Correct the file, or change the ring:",
+                   check->self.number);
 }
 
 static const struct {

@@ -142,9 +142,9 @@ report_one(const struct ring *ring, enum setting id, enum override state,
         (void)snprintf(command, sizeof(command), "kula-ctl config unset %s",
                        name);
     }
-    finding_warn(sink, command,
-                 "The ring-wide %s %s overrides the configured %s. %s", name,
-                 quote(value).text, of_file.text, remedy);
+    finding_report(sink, FINDING_FILE_OVERRIDDEN, command,
+                   "The ring-wide %s %s overrides the configured %s. %s", name,
+                   quote(value).text, of_file.text, remedy);
 }
 
 static void
@@ -172,14 +172,14 @@ report_all(const struct ring *ring, const struct pairs *pairs,
         }
     }
     if (others.used > 0)
-        finding_warn(sink, "kula-ctl config get",
-                     "Ring-wide values also override the configured %.*s.",
-                     (int)others.used - 2, others.data + 2);
+        finding_report(sink, FINDING_FILE_OVERRIDDEN, "kula-ctl config get",
+                       "Ring-wide values also override the configured %.*s.",
+                       (int)others.used - 2, others.data + 2);
     if (absent.used > 0)
-        finding_note(sink, "",
-                     "The configuration files lack these ring-wide values: "
-                     "%.*s. Add them, or undo them with 'kula-ctl config'.",
-                     (int)absent.used - 2, absent.data + 2);
+        finding_report(sink, FINDING_FILES_LACK_VALUES, "",
+                       "The configuration files lack these ring-wide values: "
+                       "%.*s. Add them, or undo them with 'kula-ctl config'.",
+                       (int)absent.used - 2, absent.data + 2);
     buf_deinit(&value);
     buf_deinit(&others);
     buf_deinit(&absent);

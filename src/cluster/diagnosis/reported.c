@@ -1,0 +1,48 @@
+#include "cluster/diagnosis/reported.h"
+
+#include "base/buf.h"
+
+struct reported
+reported_finding(struct datum finding)
+{
+    if (datum_is(finding, "code", ""))
+        return matcher_finding(datum_text(finding, "kind"),
+                               datum_text(finding, "text"),
+                               datum_int(finding, "slots"));
+    return (struct reported){
+        .code = finding_find(datum_text(finding, "code")),
+        .summary = bytes_str(datum_text(finding, "summary")),
+        .address = bytes_str(datum_text(finding, "address"))};
+}
+
+const char *
+reported_code_name(struct datum finding)
+{
+    if (!datum_is(finding, "code", "")) return datum_text(finding, "code");
+    return finding_name(reported_finding(finding).code);
+}
+
+bool
+reported_cannot_dial(const struct reported *reported, struct datum row)
+{
+    const char *host = datum_text(row, "host");
+    struct buf address = {0};
+    bool is_same;
+
+    if (reported->address.size == 0) return false;
+    buf_must_printf(&address,
+                    strchr(host, ':') != NULL ? "[%s]:%lld" : "%s:%lld", host,
+                    (long long)datum_int(row, "bus_port"));
+    is_same = bytes_equal(buf_bytes(&address), reported->address);
+    buf_deinit(&address);
+    return is_same;
+}
+
+enum refusal
+reported_refusal(struct datum status)
+{
+    enum refusal refusal = finding_find_refusal(datum_text(status, "refusal"));
+
+    if (refusal != REFUSAL_NONE) return refusal;
+    return matcher_refusal(datum_text(status, "refuses_writes"));
+}

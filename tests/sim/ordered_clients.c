@@ -15,7 +15,7 @@
 
 enum {
     CLIENTS = 14,
-    COUNTERS = 3,
+    COUNTERS = ORDERED_COUNTERS,
     MIXED_MAX = 8, /* commands of any kind in a pipeline */
     RUN_MAX = 7,
     PIPELINE_MAX = MIXED_MAX + 2 * RUN_MAX,

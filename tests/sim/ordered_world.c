@@ -9,6 +9,7 @@
 #include "node/services/settings/state.h"
 #include "sim/check.h"
 #include "sim/inside.h"
+#include "sim/past.h"
 #include "storage/store/overwrite.h"
 
 #include <stdarg.h>
@@ -69,6 +70,17 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
     sim_exit_when_stopped(world->sim);
     if (world->level != 0) found_at_level(world, started);
     (void)ordered_settle(world);
+}
+
+void
+ordered_live(struct ordered_world *world, uint32_t counters)
+{
+    struct verdict verdict = {0};
+
+    past_live(world->sim, world->ring.started, "counter", counters, &verdict);
+    if (verdict.count > 0)
+        ordered_fail(world, "%.*s", (int)verdict.text.used, verdict.text.data);
+    verdict_deinit(&verdict);
 }
 
 void

@@ -6,7 +6,7 @@
 
 #include "sim/threads.h"
 
-enum { ORDERED_NODES_MAX = 9 };
+enum { ORDERED_NODES_MAX = 9, ORDERED_COUNTERS = 3 };
 
 struct ordered_world {
     struct sim *sim;
@@ -27,6 +27,9 @@ struct ordered_world {
 /* `world` has its ring and node count. `started` of the nodes start at once. */
 void ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
                    uint32_t started, bool is_noisy);
+/* Give half of the seeds a history (past.h), after which the keys counter0,
+ * counter1 and so on are old. */
+void ordered_live(struct ordered_world *world, uint32_t counters);
 void ordered_fail(struct ordered_world *world, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Run until all nodes that are up have whole copies and no change is left.

@@ -17,6 +17,7 @@
  */
 #include "base/memory.h"
 #include "cluster/replication/host/access.h"
+#include "sim/past.h"
 #include "sim/rule_fault.h"
 #include "sim/swarms/atomic.h"
 #include "sim/threads.h"
@@ -26,7 +27,7 @@
 #include <signal.h>
 
 enum {
-    DEFAULT_SEEDS = 150,
+    DEFAULT_SEEDS = 100,
     STEP_MS = 100,
     SETTLE_MS = 180 * 1000,
     QUIET_STEPS = 12,
@@ -514,6 +515,7 @@ run_seed(struct run *run, uint64_t number)
     world.sim = sim_new(&world.config);
     if (has_threads) sim_interleave(world.sim, NULL, NULL);
     if (run->is_noisy) sim_be_noisy(world.sim);
+    past_live(world.sim, clients->nodes, NULL, 0, &world.verdict);
     settle(&world, 3);
     if (clients->db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')

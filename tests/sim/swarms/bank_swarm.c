@@ -12,6 +12,7 @@
  */
 #include "base/memory.h"
 #include "cluster/replication/host/state.h"
+#include "sim/past.h"
 #include "sim/rule_fault.h"
 #include "sim/swarms/bank.h"
 #include "sim/threads.h"
@@ -365,6 +366,7 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
     if (has_datacenters) /* W is not a majority */
         sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (options.is_noisy) sim_be_noisy(world.sim);
+    past_live(world.sim, world.present, NULL, 0, &world.verdict);
     settle(&world, NULL);
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')

@@ -114,6 +114,7 @@ run_seed(struct ordered_world *world, struct chain_clients *clients,
     world->log = rng_below(&dice, 2) == 0 ? &log : NULL;
     clients->has_large_values = rng_below(&dice, 3) == 0;
     ordered_start(world, seed, 1 + world->has_threads, started, is_noisy);
+    ordered_live(world, 0);
     if (divides) sim_set_setting(world->sim, SETTING_PIPELINE_ORDER, "strict");
     if (count_sets(world) != 1) ordered_fail(world, "the ring is divided");
     for (uint32_t i = 0; i < started; i++)

@@ -312,6 +312,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
     run.slack_ms = SKEW_MS + 3 * world->ring.net_delay_ms;
     ordered_start(world, seed, world->has_threads ? 2 : 1, run.members,
                   is_noisy);
+    ordered_live(world, 0);
     write_key(&run, 0, 0, HOUR_MS);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++)
         run_event(&run);

@@ -411,6 +411,7 @@ run_seed(struct run *run, uint64_t seed)
                                     .net_delay_ms = 1 + (int64_t)(seed % 4),
                                     .clock_offset_ms = 100};
     ordered_start(world, seed, 1, started, run->is_noisy);
+    ordered_live(world, 0);
     sim_set_setting(world->sim, SETTING_MAXMEMORY, "1mb");
     expect(run, "SELECT 2", "+OK\r\n");
     watch_owners(run);

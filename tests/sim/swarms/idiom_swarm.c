@@ -13,6 +13,7 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
+#include "sim/past.h"
 #include "sim/swarms/idioms.h"
 #include "support/plain.h"
 
@@ -193,6 +194,7 @@ run_seed(struct plain *tally, uint64_t seed, struct idioms_config options,
     world.sim = sim_new(&config);
     if (options.is_noisy) sim_be_noisy(world.sim);
     if (is_strict) sim_set_setting(world.sim, SETTING_PIPELINE_ORDER, "strict");
+    past_live(world.sim, config.nodes, NULL, 0, &world.verdict);
     settle(&world);
     for (uint32_t i = 0; i < config.nodes; i++) {
         attach_disk(&world, i);

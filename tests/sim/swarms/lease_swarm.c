@@ -245,6 +245,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy, bool has_quorums,
     ordered_start(world, seed,
                   world->has_threads ? sim_threads_of_seed(seed / 4) : 1,
                   run.members, is_noisy);
+    ordered_live(world, LEASE_COUNTERS);
     for (uint32_t i = 0; i < world->nodes; i++)
         sim_lease_clock(world->sim, i, sim_now_ms(world->sim), any_drift(&run));
     if (has_quorums && run.has_prefix)

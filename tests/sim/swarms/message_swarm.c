@@ -238,6 +238,7 @@ run_seed(struct ordered_world *world, struct message_clients *clients,
     world->log = rng_below(&dice, 4) == 0 ? &log : NULL;
     if (seed % 5 == 0) world->level = FEATURE_LEVEL_9;
     ordered_start(world, seed, 2 + seed % 2, HOMES, is_noisy);
+    ordered_live(world, 0);
     if (rng_below(&dice, 3) == 0)
         sim_set_setting(world->sim, SETTING_PIPELINE_ORDER, "strict");
     (void)sim_call(world->sim, 0, "CONFIG SET notify-keyspace-events KAn");

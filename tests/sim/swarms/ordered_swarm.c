@@ -462,6 +462,7 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
                   has_threads ? sim_threads_of_seed(seed)
                               : 1 + (uint32_t)(seed / 6 % 3),
                   started, options.is_noisy);
+    ordered_live(world, ORDERED_COUNTERS);
     if (options.has_levels) watch_levels(&run);
     if (run.is_rough) {
         world->disturbed = UINT32_MAX;

@@ -255,6 +255,7 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
     }
     ordered_start(world, seed, 1 + (uint32_t)(seed / 3 % 2), world->nodes,
                   is_noisy);
+    ordered_live(world, LEASE_COUNTERS);
     if (run.is_lone) {
         sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "1");
         (void)sim_run_for(world->sim, CALM_MS);

@@ -354,6 +354,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
     ordered_start(world, seed,
                   world->has_threads ? sim_threads_of_seed(seed / 5) : 1,
                   run.members, is_noisy);
+    ordered_live(world, 0);
     skew(&run);
     if (*sim_call(world->sim, 0, "CONFIG SET quorum-timeout-ms 2000") != '+')
         ordered_fail(world, "the timeout cannot be set");

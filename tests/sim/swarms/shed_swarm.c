@@ -10,6 +10,7 @@
  */
 #include "base/memory.h"
 #include "sim/check.h"
+#include "sim/past.h"
 #include "storage/store/shed.h"
 #include "support/plain.h"
 
@@ -375,6 +376,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
                                      .ring = &ring,
                                      .log = world.has_log ? &log : NULL});
     if (is_noisy) sim_be_noisy(world.sim);
+    past_live(world.sim, world.nodes, NULL, 0, &world.verdict);
     settle(&world);
     for (uint32_t node = 0; node < world.nodes; node++)
         limit_memory(&world, node);

@@ -301,6 +301,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
                                     .home = "dc1",
                                     .only_home_votes = seed / 2 % 2 == 1};
     ordered_start(world, seed, 1 + world->has_threads, NODES, is_noisy);
+    ordered_live(world, LEASE_COUNTERS);
     sim_set_setting(world->sim, SETTING_QUORUM_TIMEOUT_MS, "2000");
     (void)sim_run_for(world->sim, 3000); /* the primary moves home */
     for (uint32_t i = 0; i < NODES; i++)

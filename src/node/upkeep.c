@@ -22,6 +22,7 @@
 #include "node/services/settings/pinned.h"
 #include "node/services/settings/primaries.h"
 #include "node/services/settings/quorums.h"
+#include "storage/store/folding.h"
 #include "storage/store/stamp_time.h"
 
 #include <string.h>
@@ -154,6 +155,9 @@ set_purge_bound(struct worker *worker)
     }
     ring_leave(worker);
     ring->sets_committed_through.bits = bound;
+    folding_set_bounds(ring->node->shared.store, (struct stamp){bound},
+                       cmd_has_level(&ring->node->shared, FEATURE_LEVEL_12),
+                       worker->env->wall_ms);
     /* Each set's own horizon decides. */
     store_set_purge_bound(ring->node->shared.store, (struct stamp){UINT64_MAX});
 }

@@ -4,6 +4,12 @@
  */
 #include "sim/stories/story.h"
 
+#include "base/feature_level.h"
+#include "redis/command/command.h"
+#include "storage/store/replicate.h"
+#include "storage/types/layout.h"
+#include "storage/version/counter.h"
+
 #include <stdio.h>
 
 enum {
@@ -188,5 +194,306 @@ CASE(ring_counters, an_increment_handed_over_with_a_later_one_reaches_all)
     is_equal(sim, 4);
     for (i = 0; i < 4; i++)
         SAYS(sim, i, "GET n", "$1\r\n2\r\n");
+    sim_free(sim);
+}
+
+/* ---- Folding old shares ---- */
+
+enum { NODES = 5, FORK_MS = 8000, HORIZON_MS = 40 * 1000 };
+
+static size_t
+shares_of(struct sim *sim, uint32_t node, const char *name)
+{
+    struct store *store = sim_store(sim, node);
+    struct store_key key = store_key(store, 0, bytes_str(name));
+    struct record record;
+
+    store_lock(store, key.slot);
+    cr_assert(store_record(store, &key, sim_wall_ms(sim, node), &record));
+    store_unlock(store, key.slot);
+    return (record.value.size - COUNTER_BASE_BYTES) / COUNTER_SHARE_BYTES;
+}
+
+static uint64_t
+conflicts_of(struct sim *sim, uint32_t nodes)
+{
+    struct store_ring_stats stats;
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < nodes; i++) {
+        store_ring_stats(sim_store(sim, i), &stats);
+        count += stats.conflicts;
+    }
+    return count;
+}
+
+static void
+increments(struct sim *sim, uint32_t node, const char *name, int count)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "INCR %s", name);
+    for (int i = 0; i < count; i++)
+        REFUSES(sim, node, line, ":");
+}
+
+static void
+restart(struct sim *sim, uint32_t node)
+{
+    sim_exit(sim, node);
+    sim_start(sim, node);
+    (void)sim_run_for(sim, 3000);
+}
+
+/* Cut an owner of n off, with one stand-in. */
+static void
+fork_at(struct sim *sim, const uint32_t owners[3], uint32_t owner)
+{
+    uint32_t others =
+        31u & ~(1u << owners[0] | 1u << owners[1] | 1u << owners[2]);
+    uint32_t few = 1u << owner | (others & (others - 1));
+
+    sim_partition(sim, few, 31u & ~few);
+    (void)sim_run_for(sim, FORK_MS);
+}
+
+static void
+heals_to(struct sim *sim, const char *reply)
+{
+    sim_heal(sim);
+    is_equal(sim, NODES);
+    for (uint32_t i = 0; i < NODES; i++)
+        SAYS(sim, i, "GET n", reply);
+}
+
+/* A set raises its horizon only after a write. */
+static void
+pass_horizon(struct sim *sim, uint32_t node)
+{
+    SAYS(sim, node, "SET {n}other v", "+OK\r\n");
+    (void)sim_run_for(sim, HORIZON_MS);
+}
+
+static void
+has_ttl(struct sim *sim, uint32_t nodes)
+{
+    for (uint32_t i = 0; i < nodes; i++)
+        SAYS(sim, i, "EXPIRETIME n", ":4000000000\r\n");
+}
+
+/* Give n a share from each of three runs. Its sum is then 3. */
+static struct sim *
+ring_with_old_counter(uint32_t nodes, uint64_t seed)
+{
+    struct sim *sim = ring_with_logs(&SLOPPY, nodes, seed, &QUICK);
+
+    increments(sim, 0, "n", 1);
+    SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
+    for (int run = 0; run < 2; run++) {
+        restart(sim, primary_of(sim, 0, nodes, "n"));
+        increments(sim, 0, "n", 1);
+    }
+    cr_assert(eq(sz, shares_of(sim, primary_of(sim, 0, nodes, "n"), "n"), 3));
+    return sim;
+}
+
+CASE(ring_counters, old_shares_are_folded_and_the_ttl_stays)
+{
+    struct sim *sim = ring_with_old_counter(3, 340);
+
+    pass_horizon(sim, 0);
+    SAYS(sim, 0, "INCR n", ":4\r\n");
+    is_equal(sim, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        restart(sim, i);
+        cr_assert(eq(sz, shares_of(sim, i, "n"), 1));
+    }
+    has_ttl(sim, 3);
+    SAYS(sim, 0, "GET n", "$1\r\n4\r\n");
+    sim_free(sim);
+}
+
+/* The reset ends the folded shares, and none that is born after it. */
+static void
+reset_on_fork(uint64_t seed, const char *reset, const char *reply,
+              const char *sum)
+{
+    struct sim *sim = ring_with_old_counter(NODES, seed);
+    uint32_t owners[3];
+
+    becomes_quiet(sim, NODES, QUIET_MS);
+    pass_horizon(sim, 0);
+    owners_of(sim, NODES, "n", owners);
+    fork_at(sim, owners, owners[0]);
+    SAYS(sim, owners[0], reset, reply);
+    increments(sim, owners[0], "n", 1);
+    (void)sim_run_for(sim, 2000);
+    increments(sim, owners[1], "n", 10);
+    restart(sim, primary_of(sim, owners[1], NODES, "n"));
+    (void)sim_run_for(sim, HORIZON_MS);
+    increments(sim, owners[1], "n", 10);
+    SAYS(sim, owners[1], "GET n", "$2\r\n23\r\n");
+    cr_assert(eq(sz, shares_of(sim, owners[1], "n"), 2));
+    heals_to(sim, sum);
+    sim_free(sim);
+}
+
+CASE(ring_counters, increments_follow_a_set_on_a_fork)
+{
+    reset_on_fork(341, "SET n 100", "+OK\r\n", "$3\r\n121\r\n");
+}
+
+CASE(ring_counters, increments_follow_a_del_on_a_fork)
+{
+    reset_on_fork(342, "DEL n", ":1\r\n", "$2\r\n21\r\n");
+}
+
+/* One run increments n on a fork in two partitions. In the second, the primary
+ * increments it too. Return how many shares that leaves at the primary. */
+static size_t
+fork_twice(uint64_t seed, int64_t between_ms, uint32_t level)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, seed);
+    uint32_t owners[3];
+    size_t shares;
+
+    for (uint32_t i = 0; i < NODES; i++)
+        node_shared(sim_node(sim, i))->feature_level = level;
+    owners_of(sim, NODES, "n", owners);
+    increments(sim, 0, "n", 1);
+    fork_at(sim, owners, owners[2]);
+    increments(sim, owners[2], "n", 10);
+    heals_to(sim, "$2\r\n11\r\n");
+    (void)sim_run_for(sim, between_ms);
+    pass_horizon(sim, 0);
+    fork_at(sim, owners, owners[2]);
+    increments(sim, owners[2], "n", 10);
+    increments(sim, owners[0], "n", 1);
+    shares = shares_of(sim, owners[0], "n");
+    heals_to(sim, "$2\r\n22\r\n");
+    cr_assert(eq(u64, conflicts_of(sim, NODES), 0));
+    sim_free(sim);
+    return shares;
+}
+
+CASE(ring_counters, a_recent_provisional_share_stays_open)
+{
+    cr_assert(eq(sz, fork_twice(343, 0, FEATURE_LEVEL_12), 2));
+}
+
+FULL_CASE(ring_counters, an_idle_provisional_share_is_folded)
+{
+    cr_assert(eq(sz, fork_twice(344, COUNTER_IDLE_MS, FEATURE_LEVEL_12), 1));
+}
+
+/* A fork of 0.9 would add to it again. */
+FULL_CASE(ring_counters, below_level_12_an_idle_provisional_share_stays)
+{
+    cr_assert(eq(sz, fork_twice(345, COUNTER_IDLE_MS, FEATURE_LEVEL_11), 2));
+}
+
+/* The silent member may have a copy from 0.1, with newer states of old shares.
+ */
+CASE(ring_counters, below_level_12_forget_after_closes_no_share)
+{
+    struct sim *sim = ring_with_old_counter(3, 346);
+    uint32_t primary = primary_of(sim, 0, 3, "n");
+
+    for (uint32_t i = 0; i < 3; i++) {
+        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
+    }
+    sim_crash(sim, (primary + 1) % 3, true);
+    (void)sim_run_for(sim, 60 * 1000);
+    for (uint32_t i = 0; i < 3; i++) {
+        if (sim_is_up(sim, i))
+            node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_11;
+    }
+    pass_horizon(sim, primary);
+    SAYS(sim, primary, "INCR n", ":4\r\n");
+    cr_assert(gt(sz, shares_of(sim, primary, "n"), 1));
+    sim_free(sim);
+}
+
+/* Add empty shares of other runs to n, after its only share. */
+static void
+add_open_shares(struct sim *sim, uint32_t node, size_t total)
+{
+    struct store *store = sim_store(sim, node);
+    struct store_key key = store_key(store, 0, BYTES_LIT("n"));
+    uint8_t value[COUNTER_BYTES_MAX];
+    struct record record;
+
+    store_lock(store, key.slot);
+    cr_assert(store_record(store, &key, sim_wall_ms(sim, node), &record));
+    for (uint32_t i = 1; i < total; i++) {
+        record.stamp =
+            stamp_marked(stamp_next(record.stamp, 0, 100 + i), false);
+        record.value =
+            bytes_of(value, counter_add(record.value, 0, record.stamp,
+                                        record.stamp, true, value));
+    }
+    cr_assert(store_merge(store, &key, &record, sim_wall_ms(sim, node), NULL) ==
+              STORE_STORED);
+    store_unlock(store, key.slot);
+}
+
+/* The fork folds the primary's share, to which the primary goes on adding. */
+CASE(ring_counters, one_with_too_many_open_shares_heals)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 347);
+    uint32_t owners[3];
+
+    owners_of(sim, NODES, "n", owners);
+    increments(sim, 0, "n", 1);
+    SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
+    (void)sim_run_for(sim, 500);
+    for (uint32_t i = 0; i < 3; i++)
+        add_open_shares(sim, owners[i], COUNTER_SHARES_MAX);
+    fork_at(sim, owners, owners[2]);
+    increments(sim, owners[2], "n", 10);
+    increments(sim, owners[0], "n", 10);
+    heals_to(sim, "$2\r\n21\r\n");
+    has_ttl(sim, NODES);
+    cr_assert(eq(u64, conflicts_of(sim, NODES), 2));
+    sim_free(sim);
+}
+
+/* Damage the hint of a hash, so that no primary accepts its image. */
+static bool
+damage_hint(struct sim *sim, uint32_t node, const char *name)
+{
+    struct store *hints = sim_hints(sim, node);
+    struct store_key key;
+    struct record record;
+    bool is_found;
+
+    if (hints == NULL) return false;
+    key = store_key(hints, 0, bytes_str(name));
+    store_lock(hints, key.slot);
+    is_found = store_record(hints, &key, sim_wall_ms(sim, node), &record);
+    if (is_found) record.source->overlay->digest ^= 1;
+    store_unlock(hints, key.slot);
+    return is_found;
+}
+
+CASE(ring_counters, a_hint_that_never_merges_is_dropped_after_forget_after)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 348);
+    uint32_t owners[3], damaged = 0;
+
+    for (uint32_t i = 0; i < NODES; i++)
+        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
+    owners_of(sim, NODES, "n", owners);
+    fork_at(sim, owners, owners[2]);
+    SAYS(sim, owners[2], "HSET {n}hash f v", ":1\r\n");
+    increments(sim, owners[2], "n", 1);
+    for (uint32_t i = 0; i < NODES; i++)
+        damaged += damage_hint(sim, i, "{n}hash");
+    cr_assert(eq(u32, damaged, 1));
+    sim_heal(sim);
+    (void)sim_run_for(sim, 30 * 1000);
+    cr_assert(eq(u64, conflicts_of(sim, NODES), 0));
+    heals_to(sim, "$1\r\n1\r\n");
+    cr_assert(eq(u64, conflicts_of(sim, NODES), 1));
     sim_free(sim);
 }

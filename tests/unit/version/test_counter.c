@@ -3,7 +3,7 @@
 #include "support/case.h"
 
 struct counter {
-    uint8_t data[COUNTER_BYTES_MAX];
+    uint8_t data[2 * COUNTER_BYTES_MAX];
     size_t size;
 };
 
@@ -235,4 +235,72 @@ CASE(counter, a_base_that_no_node_wrote_is_not_the_oldest_provisional_write)
                                     cell.data, &oldest);
     cr_assert(equal(&cell, &counter));
     cr_assert(eq(u64, oldest.bits, stamp(101, 2).bits));
+}
+
+static struct counter
+fold(const struct counter *counter, struct stamp horizon)
+{
+    size_t closed = counter_closed(bytes(counter),
+                                   (struct counter_horizon){horizon, horizon});
+    struct counter out;
+
+    out.size = counter_fold(bytes(counter), closed, out.data);
+    cr_assert(counter_ok(bytes(&out)));
+    cr_assert(eq(i64, counter_sum(bytes(&out)), counter_sum(bytes(counter))));
+    return out;
+}
+
+CASE(counter, a_folded_share_adds_nothing_when_it_is_merged_again)
+{
+    struct rng rng = {.state = 4};
+    struct counter copy[3], folded, merged;
+
+    for (int i = 0; i < 500; i++) {
+        scramble(&rng, copy);
+        folded = fold(&copy[0], (struct stamp){UINT64_MAX});
+        cr_assert(eq(sz, share_count(&folded), 0));
+        folded = fold(&copy[0], stamp(rng_below(&rng, 45), 0));
+        merged = merge(&copy[0], &folded);
+        cr_assert(equal(&merged, &folded));
+    }
+}
+
+CASE(counter, a_fold_does_not_pass_an_open_share)
+{
+    struct counter counter = begin(0, 1), folded;
+
+    add(&counter, 1, 10, 1, 10);
+    add(&counter, 1, 11, 2, 11); /* provisional, and below the next even tick */
+    folded = fold(&counter, stamp(100, 0));
+    cr_assert(equal(&folded, &counter));
+}
+
+CASE(counter, a_folded_base_is_never_exported)
+{
+    struct counter counter = begin(0, 1), cell;
+    struct stamp oldest;
+
+    add(&counter, 5, 10, 0, 10); /* of a standalone node */
+    counter = fold(&counter, stamp(100, 0));
+    cr_assert(eq(i64, counter_base(bytes(&counter)), 5));
+    cell.size = counter_provisional(bytes(&counter), STAMP_NEVER, STAMP_NEVER,
+                                    cell.data, &oldest);
+    cr_assert(eq(i64, counter_sum(bytes(&cell)), 0));
+}
+
+CASE(counter, a_merge_folds_the_shares_beyond_the_limit)
+{
+    struct counter a = begin(0, 1), b = a, ab, ba;
+
+    for (uint64_t i = 1; i <= COUNTER_SHARES_MAX; i++) {
+        add(&a, 1, 8 * i, 1, 8 * i);
+        add(&b, 100, 8 * i + 4, 2, 8 * i + 4);
+    }
+    ab = merge(&a, &b);
+    ba = merge(&b, &a);
+    cr_assert(equal(&ab, &ba));
+    cr_assert(eq(sz, share_count(&ab), COUNTER_SHARES_MAX));
+    cr_assert(eq(i64, counter_sum(bytes(&ab)), 101 * COUNTER_SHARES_MAX));
+    ba = merge(&ab, &b);
+    cr_assert(equal(&ab, &ba));
 }

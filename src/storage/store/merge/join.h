@@ -24,7 +24,7 @@
 /* Storage for the counter that a join computes. */
 struct join_buffer {
     uint8_t left[COUNTER_BYTES_MAX], right[COUNTER_BYTES_MAX];
-    uint8_t out[COUNTER_BYTES_MAX];
+    uint8_t out[2 * COUNTER_BYTES_MAX];
 };
 
 /* `object` may be NULL. If it is not readable, the value must not be used. */
@@ -32,8 +32,9 @@ struct cells cells_of_object(const struct object *object);
 /* For a counter, `room` must hold COUNTER_BYTES_MAX bytes. */
 struct cells cells_of_record(const struct record *record, uint8_t *room);
 
-/* Return false if the result would have too many shares. */
-bool cells_join(const struct cells *a, const struct cells *b,
+/* If the result would have too many shares, the oldest are folded. Its base is
+ * then newer than both others and the floor. */
+void cells_join(const struct cells *a, const struct cells *b,
                 struct stamp floor, struct join_buffer *room,
                 struct cells *out);
 /* Join only the expiries, on the base that `out` already has. */

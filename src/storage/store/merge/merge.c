@@ -76,7 +76,8 @@ own_dot(const struct store *store, const struct cells *cells,
  * What is here gives way to what has not seen it: two wrote side by side.
  * Counted where what gives way was written, so that all its copies are one
  * conflict. Not what all owners had (then nobody wrote without seeing it) or
- * what was evicted, nor the tombstone of an expired value.
+ * what was evicted, nor the tombstone of an expired value. A base below the
+ * horizon has folded the shares that it replaces.
  */
 static bool
 is_conflict(const struct store *store, const struct store_key *key,
@@ -87,7 +88,8 @@ is_conflict(const struct store *store, const struct store_key *key,
     if (LIKELY(own.bits == 0 || stamp_node(over->stamp) == store->node))
         return false;
     if (here->kind == CELLS_NOTHING && here->has_expiry) return false;
-    return own.bits > store_repaired(store, key->slot).bits &&
+    return min_u64(own.bits, over->stamp.bits) >
+               store_repaired(store, key->slot).bits &&
            own.bits > store_evicted(store, key->slot).bits &&
            !vector_covers(over->stamp, over->vector, own);
 }
@@ -326,8 +328,8 @@ merge_siblings(struct store *store, struct found *found,
     return by->bits > 0 ? STORE_BEATEN : STORE_COVERED;
 }
 
-/* The one that wins, where siblings are not kept. False: too many shares. */
-static bool
+/* The one that wins, where siblings are not kept. */
+static void
 fold(struct cells *cells, struct bytes siblings, struct stamp floor,
      struct join_buffer *room)
 {
@@ -337,10 +339,9 @@ fold(struct cells *cells, struct bytes siblings, struct stamp floor,
 
     sibling_set_add_encoded(&set, siblings);
     for (i = 0; i < set.count; i++) {
-        if (!cells_join(cells, &set.all[i], floor, room, &out)) return false;
+        cells_join(cells, &set.all[i], floor, room, &out);
         *cells = out;
     }
-    return true;
 }
 
 static bool
@@ -637,17 +638,21 @@ merge_cells(struct store *store, const struct store_key *key,
     here = UNLIKELY(lacks_text) ? cells_without_text(found.place)
                                 : cells_of_object(object);
     ours = cells_of_record(record, rebased);
-    if (UNLIKELY(has_siblings || record->siblings.size > 0) &&
-        (!fold(&here,
-               has_siblings ? object_siblings(object) : bytes_of(NULL, 0),
-               floor, &room) ||
-         !fold(&ours, record->siblings, floor, &room))) {
-        return STORE_FULL;
-    }
+    if (UNLIKELY(has_siblings))
+        fold(&here, object_siblings(object), floor, &room);
+    if (UNLIKELY(record->siblings.size > 0))
+        fold(&ours, record->siblings, floor, &room);
     if (cells_contradict(&here, &ours))
         atomic_fetch_add_explicit(&store->ring->equal_stamps, 1,
                                   memory_order_relaxed);
-    if (!cells_join(&here, &ours, floor, &room, &merged)) return STORE_FULL;
+    cells_join(&here, &ours, floor, &room, &merged);
+    if (UNLIKELY(
+            merged.stamp.bits >
+            max_u64(floor.bits, max_u64(here.stamp.bits, ours.stamp.bits)))) {
+        /* The join has folded shares that may be open. */
+        store_learn(store, key->slot, merged.stamp);
+        count_conflict(store);
+    }
     if (UNLIKELY(lacks_text && merged.kind != CELLS_NUMBER &&
                  merged.stamp.bits <= here.stamp.bits))
         return merge_under_lost(store, &found, key, record, by);
@@ -699,9 +704,8 @@ merge_replace(struct store *store, struct found *found,
     } else if (record->siblings.size > 0) {
         err = put_cells(store, found, key, &cells, record->siblings);
     } else {
-        err = cells_join(&cells, &none, floor, &room, &merged)
-                  ? settle(store, found, key, &merged, wall_ms)
-                  : ERR_MEMORY;
+        cells_join(&cells, &none, floor, &room, &merged);
+        err = settle(store, found, key, &merged, wall_ms);
     }
     return err == ERR_OK ? STORE_STORED : STORE_FULL;
 }
@@ -746,9 +750,9 @@ merge_apply_floor(struct store *store, struct found *found, uint64_t hash,
         return true;
     }
     if (here.stamp.bits > floor.bits) return false;
-    is_kept = cells_newest(&here).bits > floor.bits &&
-              cells_join(&here, &none, floor, &room, &merged) &&
-              is_trace(&merged, floor) &&
+    is_kept = cells_newest(&here).bits > floor.bits;
+    if (is_kept) cells_join(&here, &none, floor, &room, &merged);
+    is_kept = is_kept && is_trace(&merged, floor) &&
               buf_add(&copy, name.data, name.size) == ERR_OK;
     if (is_kept) {
         key.name = buf_bytes(&copy); /* the object is about to change */

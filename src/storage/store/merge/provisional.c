@@ -267,3 +267,14 @@ cell_newest(const struct cell *cell)
         max_u64(max_u64(record->stamp.bits, record->expire_stamp.bits),
                 siblings_newest(record->siblings).bits)};
 }
+
+/* The copies of an upgrade are committed writes of any age. */
+bool
+cell_give_up(struct store *store, const struct cell *cell, struct stamp since,
+             struct stamp horizon)
+{
+    if (since.bits == SINCE_EVER.bits || cell_newest(cell).bits > horizon.bits)
+        return false;
+    store->ring->conflicts++;
+    return true;
+}

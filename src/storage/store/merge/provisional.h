@@ -55,6 +55,10 @@ WARN_UNUSED bool cell_join(struct store *store, const struct cell *cell,
 WARN_UNUSED bool cell_join_at_primary(struct store *store,
                                       const struct cell *cell,
                                       struct stamp since, int64_t wall_ms);
+/* Call it when that has failed. Return true, and count a conflict, if the cell
+ * is to be dropped, because the ring waits for no write up to `horizon`. */
+bool cell_give_up(struct store *store, const struct cell *cell,
+                  struct stamp since, struct stamp horizon);
 
 /* Housekeeping for a store from store_new_like(): follow the original's pinned
  * databases and conflict policy, and free deleted collections. Unlocked. */

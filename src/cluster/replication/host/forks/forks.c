@@ -202,6 +202,9 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     tombstones = store_tombstone_digest(store, slot);
     is_joined = (entry != NULL ? cell_join_at_primary : cell_join)(
         store, cell, since, sets->time.wall_ms);
+    if (!is_joined && entry != NULL)
+        is_joined =
+            cell_give_up(store, cell, since, sets->sloppy.limits.horizon);
     has_changed = digest != store_digest(store, slot) ||
                   tombstones != store_tombstone_digest(store, slot);
     /* Clients that track the key may not have heard of the write itself. */

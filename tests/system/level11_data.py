@@ -3,7 +3,7 @@
 tests/golden/level11.tar.xz was made by `python3 level11_data.py FOLDER`, with
 that release as KULA_SERVER and tests/process in PYTHONPATH. Do not alter what
 this writes or reads. The keys have every type and form, but are fewer than in
-the earlier fixtures, so that the archive stays under 1 MB. It has these folders:
+the earlier fixtures, so that the archive stays under 1 MB. Its folders are:
 
     node0 .. node2  a ring with logs and `only-home-votes`, in which a key has
                     expired. Two nodes were killed, node0 took the writes of
@@ -30,10 +30,11 @@ FORKED = {f"forked{i}": str(i) for i in range(20)}
 PLAIN = {"key1": STRINGS["key1"], "\0\r\n": "\0", "compressed": "abc" * 40000,
          "cart:1": "versioned", "near:a": "b"}
 COLLECTIONS = {f"{kind}:{size}": size for kind in KINDS for size in (3, 600)}
+FIELD = "element-000000000001"
 DOCUMENT = {"count": 1, "list": [None, True, 1.5, "é"]}
 READS = [
     ("MGET", *PLAIN, "deleted", "expired", "counter"), ("PEXPIRETIME", "key1"),
-    ("HPEXPIRETIME", "hash:3", "FIELDS", 1, "element-000000000001"),
+    ("HPEXPIRETIME", "hash:3", "FIELDS", 1, FIELD),
     ("XPENDING", "stream:600", "group"), ("JSON.GET", "json"),
     ("PFCOUNT", "hll"), ("BF.MEXISTS", "bloom", "a", "b", "c")]
 
@@ -42,20 +43,22 @@ def write(nodes):
     node, client = nodes[0], nodes[0].client()
     level4_data.write_rules(node)
     node.call("KULA.PREFIX", "SET", "bull:", POLICY, "noeviction")
-    node.call("KULA.PREFIX", "SET", level9_data.UNCOMPRESSED, "COMPRESSION", "no")
+    node.call("KULA.PREFIX", "SET", level9_data.UNCOMPRESSED, "COMPRESSION",
+              "no")
     client.mset({**PLAIN, "deleted": 1})
     for key, size in COLLECTIONS.items():
-        add(client, key, range(size) if "stream" not in key else range(size // 3))
+        add(client, key, range(size // 3 if "stream" in key else size))
         add(client, key, [size])
     for command in (
             ("DEL", "deleted"), ("PEXPIREAT", "key1", FAR_MS),
-            ("HPEXPIREAT", "hash:3", FAR_MS, "FIELDS", 1, "element-000000000001"),
+            ("HPEXPIREAT", "hash:3", FAR_MS, "FIELDS", 1, FIELD),
             ("XGROUP", "CREATE", "stream:600", "group", 0),
             ("XREADGROUP", "GROUP", "group", "one", "COUNT", 5, "STREAMS",
              "stream:600", ">"),
             ("JSON.SET", "json", "$", json.dumps(DOCUMENT)),
-            ("JSON.NUMINCRBY", "json", "$.count", 2), ("PFADD", "hll", "a", "b"),
-            ("BF.MADD", "bloom", "a", "b"), ("SET", "expired", 1, "PX", 1)):
+            ("JSON.NUMINCRBY", "json", "$.count", 2),
+            ("PFADD", "hll", "a", "b"), ("BF.MADD", "bloom", "a", "b"),
+            ("SET", "expired", 1, "PX", 1)):
         node.call(*command)
     for each in nodes:
         each.call("INCRBY", "counter", 10)
@@ -76,7 +79,8 @@ def read_keys(node):
 
 
 def check(node, folder):
-    assert read_keys(node) == json.loads((folder / "replies/keys.json").read_text())
+    replies = folder / "replies/keys.json"
+    assert read_keys(node) == json.loads(replies.read_text())
     level4_data.check_users_and_functions(node)
     level9_data.check_compression_rule(node)
     assert "noeviction" in node.call("KULA.PREFIX", "GET", "bull:")

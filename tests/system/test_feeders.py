@@ -82,7 +82,7 @@ def test_a_write_crosses_once_and_a_refill_does_not(make_ring):
     assert feeder.call("KULA.LOCAL", "a0")
 
 
-def test_feeders_wait_for_the_level_in_a_mixed_ring(make_ring):
+def test_feeders_work_through_an_upgrade(make_ring):
     ring, east, west = make_sites(make_ring)
     for node in ring:
         node.server = old_server(LATEST)
@@ -92,8 +92,8 @@ def test_feeders_wait_for_the_level_in_a_mixed_ring(make_ring):
         node.server = SERVER
         ring.start()
         write(east, west, f"step{step}:", 100)
-        assert not any(map(feeders, west))
-    assert crossings(east, lambda: write(east, west, "a")) > 2
+        wait_for_feeder(west)
+    assert crossings(east, lambda: write(east, west, "a")) < 1.5
 
     finalize(ring, HIGHEST_LEVEL - 1)
     wait_for_feeder(west)

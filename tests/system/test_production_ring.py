@@ -43,8 +43,7 @@ def test_the_previous_release_can_start_it(tmp_path):
         ring[2].server = SERVER
         ring[2].restart()
         assert ring[2].app().get("key") == "value"
-        assert ["tls-names" in node.config.read_text() for node in ring] == \
-            [False, False, True]
+        assert all("ring-file" in node.config.read_text() for node in ring)
 
 
 def test_most_values_compress():

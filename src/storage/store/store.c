@@ -11,6 +11,7 @@
 #include "storage/store/compression/training.h"
 #include "storage/store/databases.h"
 #include "storage/store/detached.h"
+#include "storage/store/eviction/heat.h"
 #include "storage/store/flush.h"
 #include "storage/store/observer.h"
 #include "storage/store/reclaim.h"
@@ -108,7 +109,7 @@ store_free(struct store *store)
     mem_free(store->slots);
     mem_free(store->expire_at);
     databases_deinit(store);
-    mem_free(atomic_load(&store->evictor.ghosts));
+    heat_free_ghosts(store);
     mem_free(store->use.counts);
     mem_free(store->policies.rules);
     mem_free(store->candidates.in_slot);

@@ -357,3 +357,33 @@ CASE(memory, a_small_limit_holds_keys_of_all_sizes)
         store_free(store);
     }
 }
+
+/* Return how many of the last evicted keys have a ghost. */
+static uint32_t
+count_ghosts(uint32_t large_values)
+{
+    enum { KEYS = 40000 };
+    struct store *store = make_store(256, true);
+    uint32_t ghosts = 0;
+
+    store_limit(store, LIMIT, POLICY_ALLKEYS_LFU);
+    for (uint32_t i = 0; i < large_values; i++)
+        cr_assert(put_sized(store, KEYS + i, 20000, 0) == ERR_OK);
+    cr_assert(heat_has_ghosts(store) == (large_values > 0));
+    store_flush(store, -1, false, WALL);
+    for (uint32_t i = 0; i < KEYS; i++)
+        cr_assert(put_sized(store, i, 1000, 0) == ERR_OK);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof(name), "key:%u", i);
+        ghosts += heat_is_ghost(store, make_key(store, 0, name).hash);
+    }
+    store_free(store);
+    return ghosts;
+}
+
+CASE(memory, the_first_eviction_does_not_limit_the_ghosts)
+{
+    cr_expect(gt(u32, count_ghosts(1500), count_ghosts(0) * 8 / 10));
+}

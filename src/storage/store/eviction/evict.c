@@ -812,7 +812,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     search->is_by_age = heat_ranks_by_age(store);
     if (search->sweeps == 0) search->laps = evictor->quick_laps;
     if (!may_continue(store, search)) return 0;
-    if (!heat_has_ghosts(store)) heat_make_ghosts(store);
+    heat_fit_ghosts(store, total);
     if (search->is_to_disk)
         total -= min_u64(total, store_external_count(store));
     /* two turns at least: patience has run out by then, and all may go */

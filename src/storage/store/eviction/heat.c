@@ -21,6 +21,9 @@ enum {
 
 /* Fingerprints of entries that left FRESH, by hash; newer ones replace. */
 struct ghosts {
+    /* Owned. Readers take no lock, so outgrown tables stay. Together they are
+     * smaller than this one. */
+    struct ghosts *outgrown;
     uint32_t bits;
     _Atomic uint16_t mark[];
 };
@@ -32,11 +35,10 @@ ghosts_of(const struct store *store)
 }
 
 void
-heat_make_ghosts(struct store *store)
+heat_fit_ghosts(struct store *store, uint64_t total)
 {
-    uint64_t total = counts_all_keys(store);
-    uint32_t bits = GHOST_BITS_LEAST;
-    struct ghosts *ghosts;
+    struct ghosts *old = ghosts_of(store), *ghosts;
+    uint32_t bits = old != NULL ? old->bits : GHOST_BITS_LEAST;
     size_t bytes;
 
     total -= min_u64(total, store_external_count(store));
@@ -44,12 +46,27 @@ heat_make_ghosts(struct store *store)
     if (store->tier != NULL) total /= 2;
     while (bits < GHOST_BITS_MOST && (UINT64_C(1) << bits) < total)
         bits++;
+    if (old != NULL && bits == old->bits) return;
     bytes = sizeof(*ghosts) + ((size_t)sizeof(uint16_t) << bits);
     ghosts = mem_try(bytes);
     if (ghosts == NULL) return; /* it does without */
     memset((void *)ghosts, 0, bytes);
+    ghosts->outgrown = old;
     ghosts->bits = bits;
     atomic_store_explicit(&store->evictor.ghosts, ghosts, memory_order_release);
+}
+
+void
+heat_free_ghosts(struct store *store)
+{
+    struct ghosts *ghosts = atomic_exchange(&store->evictor.ghosts, NULL);
+
+    while (ghosts != NULL) {
+        struct ghosts *outgrown = ghosts->outgrown;
+
+        mem_free(ghosts);
+        ghosts = outgrown;
+    }
 }
 
 /* Never 0, and without the bits of EPOCH_MASK. */

@@ -114,7 +114,7 @@ uint64_t heat_hot_count(const struct store *store, const struct found *found);
 /* Take an eighth off. Once a minute, that is a half-life of five minutes. */
 void heat_decay_counts(struct store *store);
 
-/* The ghost table is created by the first eviction, and never resized. */
+/* The ghost table is created by the first eviction. */
 static inline bool
 heat_has_ghosts(const struct store *store)
 {
@@ -122,8 +122,10 @@ heat_has_ghosts(const struct store *store)
            NULL;
 }
 
-/* Requires the evictor's lock. Does nothing if memory runs out. */
-void heat_make_ghosts(struct store *store);
+/* Start a larger table if there is none for `total` keys. Requires the
+ * evictor's lock. Does nothing if memory runs out. */
+void heat_fit_ghosts(struct store *store, uint64_t total);
+void heat_free_ghosts(struct store *store);
 void heat_add_ghost(struct store *store, uint64_t hash);
 bool heat_is_ghost(const struct store *store, uint64_t hash);
 /* Start loading the ghost that inserting this key will read. */

@@ -258,6 +258,12 @@ dictionaries_get(const struct dictionaries *all, uint32_t number)
     return all->by_number[number];
 }
 
+uint64_t
+dictionaries_references(const struct dictionaries *all, uint32_t number)
+{
+    return (uint64_t)all->references[number];
+}
+
 bool
 dictionaries_is_retired(const struct dictionaries *all, uint32_t number)
 {

@@ -38,6 +38,8 @@ void dictionaries_refer(struct dictionaries *all, uint32_t number,
 const struct dictionary *dictionaries_get(const struct dictionaries *all,
                                           uint32_t number);
 bool dictionaries_is_retired(const struct dictionaries *all, uint32_t number);
+uint64_t dictionaries_references(const struct dictionaries *all,
+                                 uint32_t number);
 /* Retire it, and encode nothing more with it. */
 void dictionaries_withdraw(struct dictionaries *all, uint32_t number);
 

@@ -147,6 +147,31 @@ changing_kinds_fit_without_a_tick(void)
     finish(store);
 }
 
+/* Each kind leaves one value, in a store that is above 7/8 of its limit. */
+static void
+old_values_do_not_use_up_the_numbers(void)
+{
+    enum { VALUES = 100, KINDS = 2 * DICTIONARY_NUMBERS };
+    struct store *store = tight_learner();
+
+    compression_expect(store, 90 * (uint64_t)LIMIT);
+    training_force(store);
+    for (uint32_t kind = 0; kind < KINDS; kind++) {
+        uint32_t first = kind * KIND_VALUES;
+
+        CHECK(writes(store, first, VALUES));
+        for (uint32_t i = first; i < first + VALUES - 1; i++) {
+            struct store_key key = numbered_key(store, &i);
+
+            CHECK(store_delete(store, &key, WALL));
+        }
+        tick(store, 20);
+    }
+    CHECK(training_counts(store).added >= KINDS);
+    CHECK(training_counts(store).kept < DICTIONARY_NUMBERS * 3 / 4);
+    finish(store);
+}
+
 static void
 saved_memory_returns_to_the_system(void)
 {
@@ -407,6 +432,7 @@ int
 main(void)
 {
     PLAIN_CASE(&tally, changing_kinds_fit_without_a_tick());
+    PLAIN_CASE(&tally, old_values_do_not_use_up_the_numbers());
     PLAIN_CASE(&tally, saved_memory_returns_to_the_system());
     PLAIN_CASE(&tally, random_values_are_only_probed());
     PLAIN_CASE(&tally, hashes_that_shrink_do_not_keep_random_strings_tried());

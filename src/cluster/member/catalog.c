@@ -15,6 +15,7 @@
 #define VERSION_LIMIT (UINT64_C(1) << 62)
 
 enum { MAGIC_BYTES = 8, CHECK_BYTES = 8, HEAD_BYTES = 20, MERGE_SLACK = 4 };
+enum { VERSION_DEMOTED = 1, VERSION_ADOPTED = 2 };
 
 struct catalog {
     struct lock lock;
@@ -23,6 +24,7 @@ struct catalog {
     size_t bytes;
     uint64_t highest; /* version issued or seen */
     _Atomic uint64_t generation;
+    _Atomic bool records_trims;
 };
 
 struct catalog *
@@ -219,13 +221,14 @@ newer_first(const void *a, const void *b)
     return (first < second) - (first > second);
 }
 
-static void
+/* Return the newest version that was dropped, or 0. */
+static uint64_t
 trim_tombstones(struct catalog *catalog)
 {
-    uint64_t *versions;
+    uint64_t *versions, trimmed = 0;
     size_t count = 0, i;
 
-    if (catalog->count <= CATALOG_TOMBSTONES_MAX) return;
+    if (catalog->count <= CATALOG_TOMBSTONES_MAX) return 0;
     versions = mem_must_array(NULL, catalog->count, sizeof(*versions));
     for (i = 0; i < catalog->count; i++) {
         if (is_tombstone(catalog->records[i]))
@@ -233,9 +236,11 @@ trim_tombstones(struct catalog *catalog)
     }
     if (count > CATALOG_TOMBSTONES_MAX) {
         qsort(versions, count, sizeof(*versions), newer_first);
-        sweep(catalog, versions[CATALOG_TOMBSTONES_MAX] + 1);
+        trimmed = versions[CATALOG_TOMBSTONES_MAX];
+        sweep(catalog, trimmed + 1);
     }
     mem_free(versions);
+    return trimmed;
 }
 
 static void
@@ -280,22 +285,84 @@ merge_record(struct catalog *catalog, struct catalog_record *record)
     return true;
 }
 
+/* Nodes publish or forget the other kinds by themselves. The default user is
+ * never deleted, and would be open without its record. */
+static bool
+is_deletable(const struct catalog_record *record)
+{
+    return !record->is_deleted &&
+           (record->kind < CATALOG_USER_FILES ||
+            record->kind > CATALOG_TRIMMED) &&
+           compare_key(record, CATALOG_USERS, BYTES_LIT("default")) != 0;
+}
+
+static bool
+may_be_deleted(const struct catalog_record *record, uint64_t trimmed)
+{
+    return record->version <= trimmed && record->version != VERSION_DEMOTED &&
+           is_deletable(record);
+}
+
+/* Drop the old records that another whole catalog lacks. */
+static void
+drop_missed_deletions(struct catalog *catalog, struct bytes others,
+                      uint64_t trimmed)
+{
+    struct wire_reader reader = wire_reader(others);
+    bool *is_listed = mem_must_zero(catalog->count + 1);
+    struct catalog_record other;
+    size_t place, kept = 0;
+
+    while (read_record(&reader, &other)) {
+        if (find(catalog, other.kind, other.name, &place) != NULL)
+            is_listed[place] = true;
+    }
+    for (size_t i = 0; i < catalog->count; i++) {
+        struct catalog_record *record = catalog->records[i];
+
+        if (is_listed[i] || !may_be_deleted(record, trimmed)) {
+            catalog->records[kept++] = record;
+        } else {
+            catalog->bytes -= size_of(record);
+            catalog_release(record);
+        }
+    }
+    catalog->count = kept;
+    mem_free(is_listed);
+}
+
 bool
 catalog_merge(struct catalog *catalog, struct bytes records)
 {
     struct wire_reader reader = wire_reader(records);
     struct catalog_record record;
+    uint64_t own_trimmed, their_trimmed = 0;
     bool has_changed = false;
+    size_t place;
 
-    while (read_record(&reader, &record))
-        continue;
+    while (read_record(&reader, &record)) {
+        if (record.kind == CATALOG_TRIMMED && record.name.size == 0)
+            their_trimmed = record.version;
+    }
     if (reader.is_bad) return false;
     reader = wire_reader(records);
     lock_take(&catalog->lock);
-    while (read_record(&reader, &record))
-        has_changed |= merge_record(catalog, &record);
+    own_trimmed = floor_of(catalog, CATALOG_TRIMMED);
+    if (their_trimmed > own_trimmed)
+        drop_missed_deletions(catalog, records, their_trimmed);
+    while (read_record(&reader, &record)) {
+        if (their_trimmed >= own_trimmed ||
+            !may_be_deleted(&record, own_trimmed) ||
+            find(catalog, record.kind, record.name, &place) != NULL)
+            has_changed |= merge_record(catalog, &record);
+    }
     if (has_changed) {
-        trim_tombstones(catalog);
+        record = (struct catalog_record){.kind = CATALOG_TRIMMED,
+                                         .is_deleted = true,
+                                         .version = trim_tombstones(catalog),
+                                         .name = BYTES_LIT(""),
+                                         .value = BYTES_LIT("")};
+        if (catalog->records_trims) (void)merge_record(catalog, &record);
         atomic_fetch_add(&catalog->generation, 1);
     }
     lock_drop(&catalog->lock);
@@ -316,7 +383,7 @@ catalog_demote(struct catalog *catalog)
         if (!old->is_deleted) {
             struct catalog_record *record = copy_record(old);
 
-            record->version = 1;
+            record->version = VERSION_DEMOTED;
             record->hash = hash_of(record);
             catalog->records[catalog->count++] = record;
             catalog->bytes += size_of(record);
@@ -325,6 +392,29 @@ catalog_demote(struct catalog *catalog)
     }
     if (count > 0) atomic_fetch_add(&catalog->generation, 1);
     lock_drop(&catalog->lock);
+}
+
+void
+catalog_put_adopted(struct catalog *catalog, struct buf *change)
+{
+    lock_take(&catalog->lock);
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct catalog_record *old = catalog->records[i];
+
+        if (old->version != VERSION_DEMOTED || !is_deletable(old)) continue;
+        catalog_encode_record(
+            change, &(struct catalog_record){.kind = old->kind,
+                                             .version = VERSION_ADOPTED,
+                                             .name = old->name,
+                                             .value = old->value});
+    }
+    lock_drop(&catalog->lock);
+}
+
+void
+catalog_record_trims(struct catalog *catalog, bool is_on)
+{
+    catalog->records_trims = is_on;
 }
 
 void

@@ -9,6 +9,13 @@
  * value file     "KULACAT1" | records | u64 XXH3 of the bytes before
  *
  * A deleted record with an empty name deletes all older records of its kind.
+ *
+ * Only the newest tombstones are kept. From feature level 12, CATALOG_TRIMMED
+ * has the version up to which they were dropped. Of two catalogs, the one with
+ * the lower such version may have missed those deletions. So its users and
+ * libraries up to the higher version count only if the other has them too. The
+ * records that a new node brings are exempt (catalog_demote).
+ *
  * Unknown kinds are kept. settings/catalog_sync.c saves and spreads the
  * catalog. All functions are thread-safe.
  */
@@ -29,6 +36,7 @@ enum catalog_kind {
     CATALOG_RING_PASSWORD = 6,
     CATALOG_SENTINEL_PASSWORD = 7, /* command/acl/sentinel_password.h */
     CATALOG_EVICTION_RULES = 8,    /* settings/eviction_rules.h */
+    CATALOG_TRIMMED = 9, /* no records, only the version of a deletion */
 };
 
 enum {
@@ -77,6 +85,12 @@ bool catalog_merge(struct catalog *catalog, struct bytes records);
 /* On joining another ring: forget deletions, and let the other records lose to
  * any of that ring's. */
 void catalog_demote(struct catalog *catalog);
+/* Append puts that end the exemption of demoted records, once the ring has
+ * them. They still lose to every other change. */
+void catalog_put_adopted(struct catalog *catalog, struct buf *change);
+/* From now on, record which tombstones are dropped. The catalog must have been
+ * in sync with its ring, or it would end the old records that it lacks. */
+void catalog_record_trims(struct catalog *catalog, bool is_on);
 /* Remove a kind from this node only. Peers that have it will send it again. */
 void catalog_forget(struct catalog *catalog, enum catalog_kind kind);
 

@@ -3,7 +3,9 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/member/catalog.h"
 #include "node/node.h"
+#include "node/services/service/api.h"
 #include "redis/command/acl/users.h"
 
 #include <stdio.h>
@@ -110,6 +112,83 @@ CASE(users, a_deletion_survives_restarts_without_a_log)
             (void)sim_run_for(sim, ROUNDS_MS);
         }
         SAYS(sim, absent, "ACL USERS", "*1\r\n$7\r\ndefault\r\n");
+    }
+    sim_free(sim);
+}
+
+static void
+merge_change(struct sim *sim, struct buf *change)
+{
+    cr_assert(catalog_merge(node_catalog(sim_node(sim, 0)), buf_bytes(change)));
+    buf_deinit(change);
+}
+
+CASE(users, a_deletion_outlasts_its_tombstone)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 78);
+    struct buf change = {0};
+
+    SAYS(sim, 0, "ACL SETUSER former", OK);
+    SAYS(sim, 0, "ACL SETUSER present", OK);
+    (void)sim_run_for(sim, SYNC_MS);
+    sim_crash(sim, 2, false);
+    SAYS(sim, 0, "ACL DELUSER former", ":1\r\n");
+    for (int i = 0; i < CATALOG_TOMBSTONES_MAX; i++)
+        catalog_delete(node_catalog(sim_node(sim, 0)), &change, CATALOG_USERS,
+                       bytes_of(&i, sizeof(i)), sim_wall_ms(sim, 0));
+    merge_change(sim, &change);
+    (void)sim_run_for(sim, SYNC_MS);
+    sim_start(sim, 2);
+    (void)sim_run_for(sim, SYNC_MS);
+    for (uint32_t node = 0; node < 3; node++)
+        SAYS(sim, node, "ACL USERS",
+             "*2\r\n$7\r\ndefault\r\n$7\r\npresent\r\n");
+    sim_free(sim);
+}
+
+static size_t
+count_records(struct sim *sim, uint32_t node, enum catalog_kind kind)
+{
+    size_t count;
+    struct catalog_record **list =
+        catalog_list(node_catalog(sim_node(sim, node)), kind, &count);
+
+    for (size_t i = 0; i < count; i++)
+        catalog_release(list[i]);
+    mem_free(list);
+    return count;
+}
+
+/* The nodes have no password of their own, and use the newest one. */
+CASE(users, departed_nodes_leave_only_the_password_that_is_in_use)
+{
+    static const char *const PASSWORDS[] = {"older", "newer"};
+    struct sim *sim = ring_of(&SLOPPY, 3, 79);
+    struct catalog *catalog = node_catalog(sim_node(sim, 0));
+    struct member_view member;
+    struct buf change = {0};
+
+    cr_assert(members_at(sim_members(sim, 0), 1, &member));
+    catalog_put(catalog, &change, CATALOG_USER_FILES,
+                bytes_of(member.id.bytes, NODE_ID_BYTES), BYTES_LIT(""), 1000);
+    for (uint8_t i = 0; i < 2; i++) {
+        const uint8_t id[NODE_ID_BYTES] = {7, 7, i};
+        char value[8 + USER_HASH_BYTES] = {0};
+
+        user_hash_password(bytes_str(PASSWORDS[i]), value + 8);
+        catalog_put(catalog, &change, CATALOG_NODE_PASSWORDS,
+                    bytes_of(id, sizeof(id)), bytes_of(value, sizeof(value)),
+                    1000);
+        catalog_put(catalog, &change, CATALOG_USER_FILES,
+                    bytes_of(id, sizeof(id)), BYTES_LIT(""), 1000);
+    }
+    merge_change(sim, &change);
+    (void)sim_run_for(sim, 100 * 1000);
+    for (uint32_t node = 0; node < 3; node++) {
+        cr_assert(eq(sz, count_records(sim, node, CATALOG_USER_FILES), 1));
+        cr_assert(eq(sz, count_records(sim, node, CATALOG_NODE_PASSWORDS), 1));
+        REFUSES(sim, node, "GET key", "-NOAUTH");
+        SAYS(sim, node, "AUTH newer", OK);
     }
     sim_free(sim);
 }

@@ -159,3 +159,64 @@ CASE(catalog, a_damaged_file_is_refused)
     buf_deinit(&file);
     catalog_free(catalog);
 }
+
+static void
+outlast_tombstones(struct catalog *catalog, int64_t wall_ms)
+{
+    struct buf change = {0};
+
+    catalog_record_trims(catalog, true);
+    for (int i = 0; i < CATALOG_TOMBSTONES_MAX; i++)
+        catalog_delete(catalog, &change, CATALOG_FUNCTIONS,
+                       bytes_of(&i, sizeof(i)), wall_ms);
+    cr_assert(catalog_merge(catalog, buf_bytes(&change)));
+    buf_deinit(&change);
+}
+
+CASE(catalog, a_deletion_outlasts_its_tombstone_whoever_asks_first)
+{
+    for (int ring_asks = 0; ring_asks < 2; ring_asks++) {
+        struct catalog *ring = catalog_new(), *absent = catalog_new();
+
+        apply(ring, BYTES_LIT("kept"), &BYTES_LIT("v"), 10);
+        apply(ring, BYTES_LIT("deleted"), &BYTES_LIT("v"), 20);
+        merge_from(absent, ring);
+        apply(ring, BYTES_LIT("deleted"), NULL, 30);
+        outlast_tombstones(ring, 40);
+        apply(absent, BYTES_LIT("from its files"), &BYTES_LIT("v"), 50);
+        if (ring_asks) merge_from(ring, absent);
+        merge_from(absent, ring);
+        merge_from(ring, absent);
+        cr_expect(eq(sz, live_count(ring), 2));
+        cr_expect(eq(u64, catalog_digest(ring), catalog_digest(absent)));
+        catalog_free(ring);
+        catalog_free(absent);
+    }
+}
+
+CASE(catalog, a_new_node_brings_old_records_until_the_ring_adopts_them)
+{
+    struct catalog *ring = catalog_new(), *joining = catalog_new();
+    struct buf change = {0};
+
+    apply(ring, BYTES_LIT("old"), &BYTES_LIT("v"), 10);
+    apply(ring, BYTES_LIT("gone"), NULL, 20);
+    outlast_tombstones(ring, 30);
+    apply(joining, BYTES_LIT("brought"), &BYTES_LIT("v"), 5);
+    apply(joining, BYTES_LIT("gone"), NULL, 9000);
+    outlast_tombstones(joining, 9000);
+    catalog_demote(joining);
+    merge_from(ring, joining);
+    merge_from(joining, ring);
+    cr_expect(eq(sz, live_count(joining), 2));
+    catalog_put_adopted(ring, &change);
+    cr_assert(catalog_merge(ring, buf_bytes(&change)));
+    merge_from(joining, ring);
+    apply(ring, BYTES_LIT("brought"), NULL, 20000);
+    outlast_tombstones(ring, 30000);
+    merge_from(ring, joining);
+    cr_expect(eq(sz, live_count(ring), 1));
+    buf_deinit(&change);
+    catalog_free(ring);
+    catalog_free(joining);
+}

@@ -1,16 +1,31 @@
 #include "node/services/settings/catalog_sync.h"
 
+#include "base/feature_level.h"
+#include "base/memory.h"
 #include "node/services/service/api.h"
 #include "node/services/service/mail.h"
 #include "node/services/settings/access.h"
+#include "redis/command/acl/requirepass.h"
 
-enum { COMPARE_MS = 1000, SAVE_RETRY_MS = 5000 };
+#include <string.h>
+
+enum {
+    COMPARE_MS = 1000,
+    SAVE_RETRY_MS = 5000,
+    REVIEW_MS = 1000,
+    /* Lets a replacement publish its records before its predecessor's end. */
+    ORPHAN_MS = 30 * 1000,
+};
 
 struct catalog_sync {
     struct catalog *catalog;
     struct lock save_lock;
     _Atomic uint64_t saved_generation;
+    _Atomic bool is_complete; /* it was saved, or compared with a peer's */
     /* Worker 0. */
+    uint64_t
+        leftovers; /* a digest of the records that await review()'s change */
+    int64_t leftovers_since_ms, next_review_ms;
     bool has_met[RING_NUMBERS]; /* since the peer became reachable */
     uint32_t next_peer;
     int64_t next_compare_ms, next_save_ms;
@@ -30,7 +45,7 @@ catalog_sync_init(struct node *node, struct bytes file)
 
     sync->catalog = catalog_new();
     if (catalog_decode_file(file, &records))
-        (void)catalog_merge(sync->catalog, records);
+        sync->is_complete = catalog_merge(sync->catalog, records);
     sync->saved_generation = catalog_generation(sync->catalog);
     return sync->catalog;
 }
@@ -96,6 +111,8 @@ catalog_sync_take(struct worker *worker, enum peer_topic topic,
 
     if (topic != TOPIC_CATALOG_COMPARE) return false;
     is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
+    if (is_merged || answer.size == 0)
+        state_of(worker_node(worker))->is_complete = true;
     access_follow_catalog(worker_node(worker), true);
     if (!is_merged) return false;
     (void)catalog_sync_save(worker_node(worker));
@@ -153,7 +170,88 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
     return peer;
 }
 
+/* ---- Records that nodes have brought or left ---- */
+
+/* Return a digest of the kind's records that have no member, apart from those
+ * that are encoded in `used`. Unless `change` is NULL, delete them there. */
+static uint64_t
+find_orphans(struct worker *worker, enum catalog_kind kind, struct bytes used,
+             struct buf *change)
+{
+    struct catalog *catalog = node_catalog(worker_node(worker));
+    struct ring *ring = worker_ring(worker);
+    size_t count;
+    struct catalog_record **records = catalog_list(catalog, kind, &count);
+    uint64_t digest = 0;
+
+    lock_take(ring_lock(ring));
+    for (size_t i = 0; i < count; i++) {
+        struct bytes name = records[i]->name;
+
+        if (!catalog_sync_has_member(ring_members(ring), records[i]) &&
+            (used.size == 0 ||
+             memmem(used.data, used.size, name.data, name.size) == NULL)) {
+            digest ^= records[i]->hash;
+            if (change != NULL)
+                catalog_delete(catalog, change, kind, name,
+                               worker_env(worker)->wall_ms);
+        }
+        catalog_release(records[i]);
+    }
+    lock_drop(ring_lock(ring));
+    mem_free(records);
+    return digest;
+}
+
+/* Nodes without a password of their own may use that of a departed one. */
+static uint64_t
+find_all_orphans(struct worker *worker, struct buf *change)
+{
+    const struct bytes none = BYTES_LIT("");
+    struct buf used = {0};
+    uint64_t digest;
+
+    requirepass_announce(worker_shared(worker), &used);
+    digest =
+        find_orphans(worker, CATALOG_NODE_PASSWORDS, buf_bytes(&used), change);
+    digest ^= find_orphans(worker, CATALOG_USER_FILES, none, change);
+    digest ^= find_orphans(worker, CATALOG_EVICTION_RULES, none, change);
+    buf_deinit(&used);
+    return digest;
+}
+
+/* Delete orphans and adopt demoted records, once they have long been so. */
+static void
+review(struct worker *worker)
+{
+    struct catalog_sync *sync = state_of(worker_node(worker));
+    int64_t now_ms = worker_env(worker)->now_ms;
+    struct buf change = {0};
+    uint64_t leftovers;
+    bool records_trims;
+
+    if (worker_ring(worker) == NULL) return;
+    records_trims = sync->is_complete &&
+                    cmd_has_level(worker_shared(worker), FEATURE_LEVEL_12);
+    catalog_record_trims(sync->catalog, records_trims);
+    if (now_ms < sync->next_review_ms ||
+        atomic_load(&worker_shared(worker)->is_loading))
+        return;
+    sync->next_review_ms = now_ms + REVIEW_MS;
+    if (records_trims) catalog_put_adopted(sync->catalog, &change);
+    leftovers = find_all_orphans(worker, NULL) + change.used;
+    if (leftovers != sync->leftovers) sync->leftovers_since_ms = now_ms;
+    sync->leftovers = leftovers;
+    if (leftovers != 0 && now_ms - sync->leftovers_since_ms >= ORPHAN_MS) {
+        (void)find_all_orphans(worker, &change);
+        (void)catalog_merge(sync->catalog, buf_bytes(&change));
+        access_follow_catalog(worker_node(worker), false);
+    }
+    buf_deinit(&change);
+}
+
 const struct service catalog_sync_service = {
     .id = SERVICE_CATALOG,
     .node_bytes = sizeof(struct catalog_sync),
+    .tick = review,
 };

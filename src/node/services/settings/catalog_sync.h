@@ -15,15 +15,21 @@
  * A put may be left out if every member confirms CATALOG_REPEAT. Fewer will not
  * do: any other may have a later change, which would then win. Release 0.7
  * answers with nothing.
+ *
+ * Records that are named after a node are deleted soon after it has left,
+ * unless the ring still uses its password.
  */
 #ifndef NODE_SERVICES_SETTINGS_CATALOG_SYNC_H
 #define NODE_SERVICES_SETTINGS_CATALOG_SYNC_H
 
 #include "base/lock.h"
 #include "cluster/member/catalog.h"
+#include "cluster/member/member.h"
 #include "node/services/service/service.h"
 #include "redis/command/peer_query.h"
 #include "ring/map.h"
+
+#include <string.h>
 
 /* `file` is the saved NODE_FILE_CATALOG, or empty. The caller frees the
  * result. */
@@ -38,6 +44,20 @@ bool catalog_sync_take(struct worker *worker, enum peer_topic topic,
                        struct bytes answer, struct buf *records);
 /* Call on worker 0 with each tick. Return a node to compare with, or 0. */
 uint16_t catalog_sync_tick(struct worker *worker, struct buf *question);
+
+/* Return true if the record is named after a present member. The ring lock is
+ * held. */
+static inline bool
+catalog_sync_has_member(const struct members *members,
+                        const struct catalog_record *record)
+{
+    struct member_view view;
+    struct node_id id;
+
+    if (record->name.size != sizeof(id.bytes)) return false;
+    memcpy(id.bytes, record->name.data, sizeof(id.bytes));
+    return members_find(members, &id, &view) && view.health != MEMBER_REMOVED;
+}
 
 extern const struct service catalog_sync_service;
 

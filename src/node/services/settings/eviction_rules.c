@@ -8,15 +8,12 @@
 #include "cluster/member/catalog.h"
 #include "config/policy_name.h"
 #include "node/services/service/api.h"
+#include "node/services/settings/catalog_sync.h"
 #include "node/services/settings/state.h"
 
 #include <string.h>
 
-enum {
-    REVIEW_MS = 1000,
-    /* Lets a replacement publish its rules before its predecessor's end. */
-    ORPHAN_MS = 30 * 1000,
-};
+enum { REVIEW_MS = 1000 };
 
 _Static_assert((int)PREFIX_BYTES_MAX == POLICY_PREFIX_BYTES_MAX &&
                    (int)PREFIX_BYTES_MAX == POLICY_NAME_PREFIX_MAX,
@@ -26,8 +23,7 @@ struct file_rules {
     _Atomic bool are_uneven; /* the members' files differ */
     /* Worker 0. */
     uint64_t generation; /* of the catalog, as last applied */
-    uint64_t orphans;    /* digest of the records without a member */
-    int64_t orphans_since_ms, review_ms;
+    int64_t review_ms;
 };
 
 static struct file_rules *
@@ -209,42 +205,6 @@ eviction_rules_new(const struct node *node, bool is_in_ring)
     return rules;
 }
 
-static bool
-has_member(const struct members *members, const struct catalog_record *record)
-{
-    struct member_view view;
-    struct node_id id;
-
-    if (record->name.size != sizeof(id.bytes)) return false;
-    memcpy(id.bytes, record->name.data, sizeof(id.bytes));
-    return members_find(members, &id, &view) && view.health != MEMBER_REMOVED;
-}
-
-static void
-drop_orphans(struct worker *worker, struct records records, struct buf *change)
-{
-    struct ring *ring = worker_ring(worker);
-    struct file_rules *state = state_of(ring);
-    uint64_t orphans = 0;
-
-    for (size_t i = 0; i < records.count; i++) {
-        if (!has_member(ring_members(ring), records.list[i]))
-            orphans ^= records.list[i]->hash;
-    }
-    if (orphans != state->orphans)
-        state->orphans_since_ms = worker_env(worker)->now_ms;
-    state->orphans = orphans;
-    if (orphans == 0 ||
-        worker_env(worker)->now_ms - state->orphans_since_ms < ORPHAN_MS)
-        return;
-    for (size_t i = 0; i < records.count; i++) {
-        if (!has_member(ring_members(ring), records.list[i]))
-            catalog_delete(node_catalog(worker_node(worker)), change,
-                           CATALOG_EVICTION_RULES, records.list[i]->name,
-                           worker_env(worker)->wall_ms);
-    }
-}
-
 static void
 publish(struct worker *worker, struct bytes id, struct records records,
         struct buf *change)
@@ -286,11 +246,10 @@ review(struct worker *worker)
                     records, &change);
     }
     for (size_t i = 0; i < records.count; i++)
-        alike += has_member(ring_members(ring), records.list[i]) &&
+        alike += catalog_sync_has_member(ring_members(ring), records.list[i]) &&
                  !differs_from_first(records, i);
     atomic_store(&state_of(ring)->are_uneven,
                  records.count > 0 && alike < members);
-    drop_orphans(worker, records, &change);
     if (change.used > 0)
         (void)catalog_merge(node_catalog(worker_node(worker)),
                             buf_bytes(&change));

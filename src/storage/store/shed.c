@@ -45,6 +45,7 @@ shed_stats(const struct store *store)
         .spared_bytes = ring->shedding.spared_bytes,
         .receipt_bytes = receipts,
         .shield_bytes = (uint64_t)store->pool.shield_bytes,
+        .mark_bytes = (uint64_t)store->pool.mark_bytes,
         .shed_count = ring->shedding.shed_count,
         .late_evicted = ring->shedding.late_evicted,
         .late_kept = ring->shedding.late_kept,

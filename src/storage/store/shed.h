@@ -43,6 +43,8 @@ struct shed_stats {
     uint64_t deleted_bytes; /* those without an expiry */
     uint64_t spared_bytes;  /* those that this node spared in its last lap */
     uint64_t receipt_bytes, shield_bytes;
+    uint64_t
+        mark_bytes; /* shields, and the marks that await a map's next write */
     uint64_t shed_count;
     uint64_t late_evicted, late_kept; /* see cell_join_at_primary() */
 };

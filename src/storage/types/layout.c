@@ -53,6 +53,7 @@ layout_drop_overlay(struct collection *collection)
 {
     if (collection->overlay == NULL) return;
     layout_discount_shields(collection);
+    collection->pool->mark_bytes -= collection->overlay->mark_bytes;
     tree_clear(&collection->overlay->marks, collection->pool);
     pool_give(collection->pool, collection->overlay, sizeof(struct overlay));
     collection->overlay = NULL;
@@ -99,6 +100,7 @@ layout_share(struct collection *to, const struct collection *from)
     to->overlay = pool_take(from->pool, sizeof(*to->overlay));
     *to->overlay = *from->overlay;
     to->pool->shield_bytes += to->overlay->shield_bytes;
+    to->pool->mark_bytes += to->overlay->mark_bytes;
     to->overlay->marks = tree_share(&from->overlay->marks, from->pool);
 }
 
@@ -200,12 +202,14 @@ tree_memory(const struct tree *tree)
 void
 layout_count_shields(struct collection *collection)
 {
-    const struct overlay *overlay = collection->overlay;
+    struct overlay *overlay = collection->overlay;
     uint64_t count = overlay->marks.count;
     uint64_t bytes = sizeof(*collection) + sizeof(struct leaf) +
                      sizeof(*overlay) + tree_memory(&overlay->marks);
 
     if (layout_is_small(collection)) bytes += collection->elements.bytes;
+    collection->pool->mark_bytes += (int64_t)bytes - overlay->mark_bytes;
+    overlay->mark_bytes = (int64_t)bytes;
     set_shield_bytes(collection, (int64_t)(bytes / max_u64(count, 1) *
                                            (count - overlay->unfenced_count)));
 }

@@ -23,12 +23,12 @@ struct blob {
 /* The recent writes to a map that must merge by element; see overlay.h. */
 struct overlay {
     struct tree marks;
-    struct stamp base;     /* the last fenced write */
-    struct stamp unmarked; /* the last write that has no marks */
-    struct stamp floor;    /* a concurrent deletion of the key */
-    struct stamp newest;   /* of all marks and the floor */
-    uint64_t digest;       /* of the unfenced marks */
-    int64_t shield_bytes;  /* its part of the pool's */
+    struct stamp base;                /* the last fenced write */
+    struct stamp unmarked;            /* the last write that has no marks */
+    struct stamp floor;               /* a concurrent deletion of the key */
+    struct stamp newest;              /* of all marks and the floor */
+    uint64_t digest;                  /* of the unfenced marks */
+    int64_t shield_bytes, mark_bytes; /* its parts of the pool's */
     uint32_t unfenced_count;
     uint32_t hand; /* rank at which expired shields are sought */
 };
@@ -132,10 +132,10 @@ struct layout_position {
 bool layout_evacuate(struct collection **collection,
                      struct layout_position *position, int64_t *budget);
 
-/* Update the pool's estimate of the memory that shields cost, after a change to
- * the overlay's marks. */
+/* Update the pool's estimates of the memory that all marks cost, and shields
+ * alone, after a change to the overlay's marks. */
 void layout_count_shields(struct collection *collection);
-/* Take the overlay out of that estimate until the next change. */
+/* Take the overlay out of the second estimate until the next change. */
 void layout_discount_shields(struct collection *collection);
 
 void layout_drop_overlay(struct collection *collection);

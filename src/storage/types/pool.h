@@ -20,7 +20,7 @@ struct pool {
     const struct hash_key *hash_key; /* borrowed; orders hashed elements */
     struct heap *heap; /* borrowed; NULL: use the general allocator */
     _Atomic int64_t bytes;
-    _Atomic int64_t shield_bytes; /* see layout_count_shields() */
+    _Atomic int64_t shield_bytes, mark_bytes; /* see layout_count_shields() */
     /* A collection that is known by its address, and must not move; or NULL. */
     const struct collection *_Atomic anchored;
     struct lock lock;

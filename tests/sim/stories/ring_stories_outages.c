@@ -5,6 +5,7 @@
 #include "sim/stories/story.h"
 
 #include "cluster/replication/host/sets.h"
+#include "storage/store/shed.h"
 
 #include <stdio.h>
 
@@ -1074,5 +1075,50 @@ CASE(ring_outages, a_closed_pipeline_runs_if_the_ring_is_only_slow)
     cr_assert(strstr(sim_call(sim, scene.primary, "GET {k}n"), "20") == NULL);
     SAYS_SOON(sim, scene.primary, "GET {k}n", "$2\r\n20\r\n");
     buf_deinit(&lines);
+    sim_free(sim);
+}
+
+static uint32_t
+count_hint_stores(struct sim *sim)
+{
+    uint32_t count = 0;
+
+    for (uint32_t node = 0; node < 5; node++)
+        count += sim_hints(sim, node) != NULL;
+    return count;
+}
+
+static bool
+has_element_stamps(struct sim *sim, uint32_t node)
+{
+    return shed_stats(sim_store(sim, node)).mark_bytes != 0;
+}
+
+/* A second outage needs a new store. The hash's marks stay until its next
+ * write. */
+CASE(ring_outages, delivered_hints_leave_no_store_and_marks_are_counted)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 361);
+    uint32_t owners[3], lost;
+
+    owners_of(sim, 5, "h", owners);
+    lost = 1u << owners[1] | 1u << owners[2];
+    for (int outage = 0; outage < 2; outage++) {
+        sim_partition(sim, lost, 31u & ~lost);
+        (void)sim_run_for(sim, 8000);
+        SAYS(sim, owners[0], outage == 0 ? "HSET h a 1" : "HSET h b 2",
+             ":1\r\n");
+        (void)sim_run_for(sim, 20 * 1000);
+        cr_assert(eq(u32, count_hint_stores(sim), 1));
+        sim_heal(sim);
+        is_equal(sim, 5);
+        (void)sim_run_for(sim, 90 * 1000);
+        cr_assert(eq(u32, count_hint_stores(sim), 0));
+        cr_assert(has_element_stamps(sim, owners[0]));
+    }
+    SAYS(sim, owners[1], "HSET h c 3", ":1\r\n");
+    (void)sim_run_for(sim, 90 * 1000);
+    cr_assert(not(has_element_stamps(sim, owners[0])));
+    SAYS(sim, owners[2], "HLEN h", ":3\r\n");
     sim_free(sim);
 }

@@ -7,7 +7,8 @@
 #include "cluster/replication/hints/delivery.h"
 
 struct hint_store {
-    struct store *store; /* owned; NULL until it is needed */
+    struct store *store;    /* owned; NULL while it is not needed */
+    int64_t empty_since_ms; /* 0: it had hints at the last tick */
     uint64_t max_bytes;
     uint32_t hand; /* the slot that is evicted from next */
     uint64_t hash; /* and where in it */

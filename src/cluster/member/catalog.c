@@ -169,7 +169,7 @@ floor_of(const struct catalog *catalog, uint8_t kind)
 {
     size_t place;
     const struct catalog_record *record =
-        find(catalog, kind, bytes_of(NULL, 0), &place);
+        find(catalog, kind, BYTES_LIT(""), &place);
 
     return record != NULL ? record->version : 0;
 }

@@ -293,23 +293,28 @@ ring_with_old_counter(uint32_t nodes, uint64_t seed)
         restart(sim, primary_of(sim, 0, nodes, "n"));
         increments(sim, 0, "n", 1);
     }
-    cr_assert(eq(sz, shares_of(sim, primary_of(sim, 0, nodes, "n"), "n"), 3));
     return sim;
 }
 
+/* Only a merge tests whether the expiry is below the base. */
 CASE(ring_counters, old_shares_are_folded_and_the_ttl_stays)
 {
-    struct sim *sim = ring_with_old_counter(3, 340);
+    struct sim *sim = ring_with_old_counter(NODES, 340);
+    uint32_t owners[3];
 
+    becomes_quiet(sim, NODES, QUIET_MS);
     pass_horizon(sim, 0);
+    owners_of(sim, NODES, "n", owners);
+    cr_assert(eq(sz, shares_of(sim, owners[0], "n"), 3));
     SAYS(sim, 0, "INCR n", ":4\r\n");
-    is_equal(sim, 3);
-    for (uint32_t i = 0; i < 3; i++) {
-        restart(sim, i);
-        cr_assert(eq(sz, shares_of(sim, i, "n"), 1));
-    }
-    has_ttl(sim, 3);
-    SAYS(sim, 0, "GET n", "$1\r\n4\r\n");
+    is_equal(sim, NODES);
+    restart(sim, owners[2]);
+    for (uint32_t i = 0; i < 3; i++)
+        cr_assert(eq(sz, shares_of(sim, owners[i], "n"), 1));
+    fork_at(sim, owners, owners[2]);
+    increments(sim, owners[2], "n", 1);
+    heals_to(sim, "$1\r\n5\r\n");
+    has_ttl(sim, NODES);
     sim_free(sim);
 }
 
@@ -320,6 +325,7 @@ reset_on_fork(uint64_t seed, const char *reset, const char *reply,
 {
     struct sim *sim = ring_with_old_counter(NODES, seed);
     uint32_t owners[3];
+    size_t shares;
 
     becomes_quiet(sim, NODES, QUIET_MS);
     pass_horizon(sim, 0);
@@ -333,8 +339,9 @@ reset_on_fork(uint64_t seed, const char *reset, const char *reply,
     (void)sim_run_for(sim, HORIZON_MS);
     increments(sim, owners[1], "n", 10);
     SAYS(sim, owners[1], "GET n", "$2\r\n23\r\n");
-    cr_assert(eq(sz, shares_of(sim, owners[1], "n"), 2));
+    shares = shares_of(sim, owners[1], "n");
     heals_to(sim, sum);
+    cr_assert(eq(sz, shares, 2));
     sim_free(sim);
 }
 
@@ -444,8 +451,8 @@ CASE(ring_counters, one_with_too_many_open_shares_heals)
     uint32_t owners[3];
 
     owners_of(sim, NODES, "n", owners);
+    SAYS(sim, 0, "SET n 0 EXAT 4000000000", "+OK\r\n");
     increments(sim, 0, "n", 1);
-    SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
     (void)sim_run_for(sim, 500);
     for (uint32_t i = 0; i < 3; i++)
         add_open_shares(sim, owners[i], COUNTER_SHARES_MAX);

@@ -4,6 +4,7 @@
  */
 #include "base/rng.h"
 #include "ring.h"
+#include "storage/store/merge/join.h"
 #include "storage/version/counter.h"
 #include "support/case.h"
 #include "support/scaled.h"
@@ -309,4 +310,33 @@ CASE(merge, expired_texts_in_any_order)
 CASE(merge, equal_stamps_with_unequal_content_in_any_order)
 {
     rounds(TEXTS | NUMBERS | TOMBSTONES | COUNTERS | FAULTS);
+}
+
+CASE(merge, a_fold_at_the_limit_keeps_the_expiry_for_the_next_join)
+{
+    uint8_t values[2][COUNTER_BYTES_MAX];
+    struct cells sides[2], folded, again;
+    struct join_buffer rooms[2];
+
+    for (uint32_t side = 0; side < 2; side++) {
+        struct bytes value = bytes_of(values[side], COUNTER_BASE_BYTES);
+
+        counter_begin(values[side], 0, STAMP_NEVER);
+        for (int i = 1; i <= COUNTER_SHARES_MAX / 2 + 1; i++) {
+            struct stamp stamp =
+                stamp_next(STAMP_NEVER, WALL + 2 * i + side, 1);
+
+            value.size =
+                counter_add(value, 1, stamp, stamp, true, values[side]);
+        }
+        sides[side] = (struct cells){.kind = CELLS_NUMBER,
+                                     .value = value,
+                                     .has_expiry = true,
+                                     .expire_ms = 2 * WALL,
+                                     .expire_stamp = {1}};
+    }
+    cells_join(&sides[0], &sides[1], STAMP_NEVER, &rooms[0], &folded);
+    cells_join(&folded, &sides[1], STAMP_NEVER, &rooms[1], &again);
+    cr_expect(eq(i64, counter_sum(again.value), COUNTER_SHARES_MAX + 2));
+    cr_expect(eq(i64, again.expire_ms, 2 * WALL));
 }

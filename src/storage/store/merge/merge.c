@@ -592,6 +592,18 @@ put_merged(struct store *store, struct found *found,
     return STORE_STORED;
 }
 
+/* A base above all that were joined has folded shares, which may be open. */
+static void
+note_fold(struct store *store, const struct store_key *key,
+          const struct cells *here, const struct cells *ours, struct stamp base)
+{
+    if (LIKELY(base.bits <= max_u64(here->stamp.bits, ours->stamp.bits)) ||
+        base.bits <= slot_floor(store, key->slot, key->db).bits)
+        return;
+    store_learn(store, key->slot, base);
+    count_conflict(store);
+}
+
 static NOINLINE enum store_outcome
 merge_cells(struct store *store, const struct store_key *key,
             const struct record *record, struct found found, int64_t wall_ms,
@@ -646,13 +658,7 @@ merge_cells(struct store *store, const struct store_key *key,
         atomic_fetch_add_explicit(&store->ring->equal_stamps, 1,
                                   memory_order_relaxed);
     cells_join(&here, &ours, floor, &room, &merged);
-    if (UNLIKELY(
-            merged.stamp.bits >
-            max_u64(floor.bits, max_u64(here.stamp.bits, ours.stamp.bits)))) {
-        /* The join has folded shares that may be open. */
-        store_learn(store, key->slot, merged.stamp);
-        count_conflict(store);
-    }
+    note_fold(store, key, &here, &ours, merged.stamp);
     if (UNLIKELY(lacks_text && merged.kind != CELLS_NUMBER &&
                  merged.stamp.bits <= here.stamp.bits))
         return merge_under_lost(store, &found, key, record, by);

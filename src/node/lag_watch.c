@@ -1,6 +1,7 @@
 #include "node/lag_watch.h"
 
 #include "cluster/replication/host/lag.h"
+#include "node/links/bus.h"
 #include "node/services/service/api.h"
 
 enum { LAG_MS = 1000 };
@@ -47,17 +48,17 @@ lag_watch_read(struct lag_watch *watch, const struct worker *worker,
     uint32_t count = 0;
 
     memset(laggards, 0, SICKNESS_LAGGARDS * sizeof(*laggards));
-    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
-        struct worker_peer peer = worker_peer(worker, i);
-        struct lag_record *record = &watch->members[peer.number];
+    for (uint32_t number = 1; number < RING_NUMBERS; number++) {
+        struct lag_record *record = &watch->members[number];
 
-        if (peer.number == 0 || peer.is_gone ||
-            !should_keep_up(ring_view(ring), peer.number)) {
+        if (worker_bus(worker)->by_number[number] == NULL) {
+            if (record->history != 0) record->history = 0; /* it has departed */
+        } else if (!should_keep_up(ring_view(ring), number)) {
             record->history = 0;
             record->excused = NOT_COUNTED;
-        } else if (read_member(record, ring_sets(ring), peer.number) &&
+        } else if (read_member(record, ring_sets(ring), number) &&
                    count < SICKNESS_LAGGARDS) {
-            laggards[count++] = (uint16_t)peer.number;
+            laggards[count++] = (uint16_t)number;
         }
     }
 }

@@ -329,6 +329,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     member->facts.weight = 1;
     member->facts.workers = sim->config.workers;
     member->vnodes = ring->vnodes;
+    member->frees_at_once = ring->frees_numbers;
     member->slot_count = sim->config.slots;
     set_datacenters(node, member);
     for (i = 0; i < seeds; i++) {

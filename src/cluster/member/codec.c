@@ -41,6 +41,10 @@ codec_start(struct members *members, uint8_t flags)
         size_t place = codec_section(out, SECTION_EPOCH);
 
         wire_put_varint(out, members->layout->epoch);
+        if (members->layout->era != 0) {
+            wire_put_varint(out, members->layout->era);
+            wire_put_varint(out, self->era);
+        }
         codec_section_end(out, place);
     }
 }

@@ -12,7 +12,7 @@
  *       JOINING --serves all its slots--> NORMAL (RETURNING, if a restart has
  *                                         emptied some of them)
  *       RETURNING --settled again--> NORMAL
- *   health, of the others: UP <--> SUSPECT --> DOWN; REMOVED is for ever
+ *   health, of the others: UP <--> SUSPECT --> DOWN; REMOVED is final
  *
  * Facts are versioned; each node publishes its own alone; the higher
  * {incarnation, version} wins. REMOVED outranks all facts of its id.
@@ -32,6 +32,8 @@
 
 enum {
     MEMBER_MAX = 4000,
+    MEMBER_REMOVED_MAX = 256, /* beyond it, the ring frees their numbers */
+    MEMBER_ERA_MAX = UINT32_MAX / RING_NUMBERS,
     MEMBER_NAME_MAX = 64,     /* data centre, rack */
     MEMBER_ADDRESS_MAX = 255, /* a host name or an IP address */
     MEMBER_SEEDS_MAX = 64,
@@ -110,6 +112,7 @@ struct member_endpoint {
 struct member_view {
     struct node_id id;
     uint32_t number; /* 0: none agreed yet */
+    uint32_t era;    /* in which it claimed that number */
     enum member_health health;
     const struct member_facts *facts;
     const struct member_extras *extras;
@@ -129,6 +132,14 @@ struct member_view {
     bool is_self;
 };
 
+/* Return a rank that is lower for the member that joined earlier. Numbers alone
+ * do not tell, because they are reused. */
+static inline uint32_t
+member_rank(uint32_t era, uint32_t number)
+{
+    return era * RING_NUMBERS + number;
+}
+
 struct member_config {
     struct node_id self;
     uint32_t number;           /* from the data directory; 0: none yet */
@@ -147,6 +158,7 @@ struct member_config {
     uint32_t bootstrap_expect; /* nodes needed to found a ring; 0: any */
     int64_t node_timeout_ms;   /* node-timeout-ms */
     uint64_t rng_seed;
+    bool frees_at_once; /* for tests: as if MEMBER_REMOVED_MAX were 0 */
     struct bytes saved; /* what `save` was given last; may be empty */
 };
 

@@ -84,6 +84,7 @@ members_new(const struct member_config *config,
     members->effects = *effects;
     members->rng.state = config->rng_seed;
     members->vnodes = config->vnodes;
+    members->frees_at_once = config->frees_at_once;
     members->slot_count = config->slot_count;
     members->replicas = config->replicas;
     members->timeout_ms = config->node_timeout_ms;

@@ -275,6 +275,7 @@ receive_frame(struct members *members, const struct node_id *from,
         return;
     }
     if (!layout_gossip_receive(members, from, &head, reader)) return;
+    CHECK_RULES(members_check_payload(members, &head));
     /* all of it, and nothing else, is about the ring we are in now */
     while (is_good && codec_next(&reader, &tag, &body))
         is_good = take_section(members, from, &head, tag, body);

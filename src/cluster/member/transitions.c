@@ -77,6 +77,8 @@ kind_between(struct seen_member before, struct seen_member now)
     if (to == STATE_DOWN) return &down;
     if (to == STATE_LOADING) return &loading;
     if (to == STATE_REMOVED) return &removed;
+    if (from == STATE_REMOVED)
+        from = STATE_FRESH; /* the number's next holder */
     if (from == STATE_FRESH && to == STATE_FRESH) return NULL;
     if (from == STATE_FRESH) return to == STATE_JOINING ? &joining : &joined;
     if (from >= STATE_SUSPECT)

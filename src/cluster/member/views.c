@@ -64,6 +64,7 @@ fill_view(const struct members *members, const struct member *member,
         age = member->pulse->heartbeat - first;
     *view = (struct member_view){.id = member->id,
                                  .number = member->number,
+                                 .era = member->era,
                                  .health = MEMBER_UP,
                                  .facts = &member->facts,
                                  .extras = &member->extras,

@@ -21,6 +21,7 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
+#include "node/services/settings/feature.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -226,15 +227,22 @@ is_draining(const struct bus *bus, const struct bus_peer *peer)
     return false;
 }
 
+/* The number's next holder is another machine. */
 static void
 release_number(struct worker *worker, struct bus_peer *peer)
 {
+    struct sets_time time = {worker->env->now_ms, worker->env->wall_ms};
+    struct ring *ring = worker->node->ring;
+
     if (worker->index == 0 && peer->number != 0 &&
         worker->bus->by_number[peer->number] == NULL) {
         ring_unreachable(worker, peer);
-        sets_reachable(
-            worker->node->ring->sets, peer->number, false,
-            (struct sets_time){worker->env->now_ms, worker->env->wall_ms});
+        ring->is_seed[peer->number] = false;
+        ring->round_trips[peer->number].us = 0;
+        ring->round_trips[peer->number].clock_offset_ms = 0;
+        feature_note_peer(ring, peer->number, 0);
+        sets_reachable(ring->sets, peer->number, false, time);
+        sets_forget_peer(ring->sets, peer->number, time);
     }
     peer->number = 0;
     peer->is_up = false;

@@ -20,6 +20,7 @@ enum { UPDATE_MS = 200, TOTALS_MAX = 256 };
 struct lag_state {
     _Atomic int64_t ms[RING_NUMBERS]; /* by member number */
     int64_t next_ms;                  /* of the next update */
+    uint32_t roster;                  /* of the bus, at the last update */
 
     /* Under the ring's lock. A total outlasts the members that it includes. */
     uint64_t counted[RING_NUMBERS]; /* the bytes that are in `totals` */
@@ -35,25 +36,6 @@ state_of(const struct ring *ring)
 }
 
 /* ---- measuring ---- */
-
-static void
-datacenters_tick(struct worker *worker)
-{
-    struct ring *ring = worker_ring(worker);
-    const struct bus *bus = worker_bus(worker);
-    int64_t now_ms = worker_env(worker)->now_ms;
-    uint32_t i;
-
-    if (now_ms < state_of(ring)->next_ms) return;
-    state_of(ring)->next_ms = now_ms + UPDATE_MS;
-    for (i = 0; i < bus->peer_count; i++) {
-        uint32_t number = bus->peers[i]->number;
-
-        if (bus->by_number[number] != bus->peers[i]) continue;
-        atomic_store(&state_of(ring)->ms[number],
-                     sets_lag_ms(ring_sets(ring), number));
-    }
-}
 
 /* Any data centres beyond TOTALS_MAX share the last total. */
 static uint64_t *
@@ -81,6 +63,32 @@ count_sent_bytes(const struct ring *ring)
         bytes = bus_sent_bytes(ring, number);
         *total_of(state, dc) += bytes - state->counted[number];
         state->counted[number] = bytes;
+    }
+}
+
+static void
+datacenters_tick(struct worker *worker)
+{
+    struct ring *ring = worker_ring(worker);
+    const struct bus *bus = worker_bus(worker);
+    int64_t now_ms = worker_env(worker)->now_ms;
+    uint32_t i;
+
+    if (now_ms < state_of(ring)->next_ms) return;
+    state_of(ring)->next_ms = now_ms + UPDATE_MS;
+    /* A number's next holder may be in another data centre. */
+    if (state_of(ring)->roster != bus->roster) {
+        state_of(ring)->roster = bus->roster;
+        ring_enter(worker);
+        count_sent_bytes(ring);
+        ring_leave(worker);
+    }
+    for (i = 0; i < bus->peer_count; i++) {
+        uint32_t number = bus->peers[i]->number;
+
+        if (bus->by_number[number] != bus->peers[i]) continue;
+        atomic_store(&state_of(ring)->ms[number],
+                     sets_lag_ms(ring_sets(ring), number));
     }
 }
 

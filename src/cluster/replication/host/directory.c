@@ -139,10 +139,43 @@ read_announcement(struct sets *sets, const struct sets_peer *peer)
     }
 }
 
+static void
+drop_peer(struct sets *sets, struct sets_peer *peer)
+{
+    size_t after = (size_t)(sets->peers + --sets->peer_count - peer);
+
+    rset_table_forget(sets->table, peer->node);
+    buf_deinit(&peer->announcement);
+    memmove(peer, peer + 1, after * sizeof(*peer));
+}
+
+void
+sets_forget_peer(struct sets *sets, uint32_t node, struct sets_time time)
+{
+    guard_enter(sets, time);
+    drop_peer(sets, directory_peer(sets, node));
+    sets->has_heard = true;
+    guard_leave(sets);
+}
+
+/* A set that still names a forgotten peer brings back an empty entry. */
+static void
+drop_empty_removed(struct sets *sets)
+{
+    for (uint32_t i = sets->peer_count; i > 0; i--) {
+        struct sets_peer *peer = &sets->peers[i - 1];
+
+        if (!peer->is_reachable && peer->heard == 0 &&
+            (sets->removed[peer->node / 64] >> peer->node % 64 & 1))
+            drop_peer(sets, peer);
+    }
+}
+
 void
 directory_read(struct sets *sets)
 {
     if (!sets->has_heard) return;
+    drop_empty_removed(sets);
     forget_announced(&sets->present);
     forget_announced(&sets->before);
     for (uint32_t i = 0; i < sets->peer_count; i++)

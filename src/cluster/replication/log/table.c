@@ -165,17 +165,23 @@ rset_table_set_run(struct rset_table *table, uint64_t run)
 }
 
 void
+rset_table_forget(struct rset_table *table, uint16_t node)
+{
+    if (node >= table->peer_count || table->peers[node] == NULL) return;
+    channel_deinit(&table->peers[node]->channel);
+    buf_deinit(&table->peers[node]->due);
+    mem_free(table->peers[node]);
+    table->peers[node] = NULL;
+}
+
+void
 rset_table_free(struct rset_table *table)
 {
     if (table == NULL) return;
     while (table->row_count > 0)
         rset_table_remove(table, table->rows[table->row_count - 1]->id);
-    for (size_t i = 0; i < table->peer_count; i++) {
-        if (table->peers[i] == NULL) continue;
-        channel_deinit(&table->peers[i]->channel);
-        buf_deinit(&table->peers[i]->due);
-        mem_free(table->peers[i]);
-    }
+    for (size_t i = 0; i < table->peer_count; i++)
+        rset_table_forget(table, (uint16_t)i);
     buf_deinit(&table->changed);
     mem_free(table->peers);
     mem_free(table->rows);

@@ -54,6 +54,8 @@ void rset_table_forget_changes(struct rset_table *table);
 void rset_table_reachable(struct rset_table *table, uint16_t node,
                           bool is_reachable);
 void rset_table_link_reset(struct rset_table *table, uint16_t node);
+/* Free the channel of a node that has left the ring. */
+void rset_table_forget(struct rset_table *table, uint16_t node);
 /* After an error, the link should be reset. */
 WARN_UNUSED int rset_table_receive(struct rset_table *table, uint16_t node,
                                    struct bytes frame);

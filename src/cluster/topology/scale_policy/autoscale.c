@@ -21,6 +21,7 @@
 
 #include "base/hash.h"
 #include "cluster/topology/scale_policy/scale_forecast.h"
+#include "ring/map.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -181,7 +182,7 @@ follow_launch(struct autoscale *scaler, const struct scale_view *view)
     if (!is_leader(scaler, view)) return;
     if (scaler->policy.newest > scaler->task.node.number) {
         set_state(scaler, "node %u joined after scale-out-command",
-                  scaler->policy.newest);
+                  scaler->policy.newest % RING_NUMBERS);
         report(scaler, "launched");
         finish_task(scaler);
     } else if (view->now_ms - scaler->task_since_ms > limit_ms) {

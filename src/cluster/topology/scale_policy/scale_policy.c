@@ -5,6 +5,7 @@
  */
 #include "cluster/topology/scale_policy/scale_policy.h"
 
+#include "cluster/member/member.h"
 #include "cluster/topology/scale_policy/scale_forecast.h"
 #include "cluster/topology/scale_policy/scale_obstacle.h"
 #include "ring/map.h"
@@ -42,13 +43,19 @@ scale_policy_node(const struct scale_view *view, uint32_t number)
     return NULL;
 }
 
+static uint32_t
+rank_of(const struct scale_node *node)
+{
+    return member_rank(node->era, node->identity.number);
+}
+
 /* Order by permanence: regular members before spares, then by age. */
 static bool
 is_senior(const struct scale_node *node, const struct scale_node *other)
 {
     if (node->load.started_as_spare != other->load.started_as_spare)
         return other->load.started_as_spare;
-    return node->identity.number < other->identity.number;
+    return rank_of(node) < rank_of(other);
 }
 
 static bool
@@ -71,8 +78,7 @@ count_members(struct scale_policy *policy, const struct scale_view *view)
     for (i = 0; i < view->node_count; i++) {
         const struct scale_node *node = &view->nodes[i];
 
-        if (node->identity.number > policy->newest)
-            policy->newest = node->identity.number;
+        if (rank_of(node) > policy->newest) policy->newest = rank_of(node);
         if (node->role == SCALE_REMOVED) continue;
         members++;
         up += node->is_up;

@@ -51,6 +51,7 @@ struct scale_identity {
 
 struct scale_node {
     struct scale_identity identity;
+    uint32_t era; /* in which it claimed its number */
     enum scale_role role;
     uint64_t datacenter; /* a hash of its name */
     bool is_up;          /* alive, and its load is recent */
@@ -100,7 +101,7 @@ struct scale_policy {
     bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */
     uint32_t leader;            /* the node that acts; 0: no majority */
-    uint32_t newest;            /* the highest node number */
+    uint32_t newest;            /* the highest member_rank() */
     bool is_healthy;            /* every owner is up and in sync */
     enum scale_direction trend; /* what the load asks for */
     char reason[SCALE_TEXT_BYTES];

@@ -95,7 +95,7 @@ scale_task_parse(struct bytes text)
     if (!take_number(&text, &kind) || kind > SCALE_TASK_DRAIN ||
         !take_number(&text, &task.failures) ||
         !take_number(&text, &task.runner) ||
-        !take_number(&text, &node->number) ||
+        !take_up_to(&text, UINT32_MAX, &node->number) ||
         !take_number(&text, &node->port) ||
         !take_number(&text, &node->bus_port) ||
         !take_text(&text, node->host, sizeof(node->host)) ||

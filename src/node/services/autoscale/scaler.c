@@ -42,6 +42,13 @@ scaler_needs_cores(const struct node *node)
             ring_setting(node_ring(node), SETTING_AUTOSCALE) != AUTOSCALE_NO);
 }
 
+bool
+scaler_has_task(const struct ring *ring)
+{
+    return state_of(ring) == NULL ||
+           state_of(ring)->machine.task.kind != SCALE_TASK_NONE;
+}
+
 void
 scaler_set_cores(struct node *node, double cores)
 {
@@ -118,6 +125,7 @@ read_member(const struct ring *ring, const struct member_view *view,
     uint32_t i;
 
     *node = (struct scale_node){.identity.number = view->number,
+                                .era = view->era,
                                 .role = SCALE_REMOVED};
     if (view->health == MEMBER_REMOVED) return;
     identity->port = view->facts->port;

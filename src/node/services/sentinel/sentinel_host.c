@@ -122,22 +122,38 @@ describe(struct roster_node *node, const struct member_view *view)
     }
 }
 
+/* Return the data centre's lowest member_rank() above `last`, or UINT32_MAX. */
+static uint32_t
+next_oldest(const struct members *members, const struct member_view *self,
+            uint32_t last)
+{
+    uint32_t best = UINT32_MAX;
+    struct member_view view;
+
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        uint32_t rank = member_rank(view.era, view.number);
+
+        if (view.number != 0 && rank > last && rank < best &&
+            view.health != MEMBER_REMOVED && !view.extras->is_spare &&
+            strcmp(view.facts->dc, self->facts->dc) == 0)
+            best = rank;
+    }
+    return best;
+}
+
 /* A member that is down keeps its place, since clients still list it. */
 static void
 mark_seniors(const struct members *members, const struct member_view *self,
              struct roster *roster)
 {
-    uint32_t left = ROSTER_SENIORS;
-    struct member_view view;
+    uint32_t rank = 0;
 
-    for (uint32_t number = 1; number < RING_NUMBERS && left > 0; number++) {
-        if (!members_by_number(members, number, &view) ||
-            view.health == MEMBER_REMOVED || view.extras->is_spare ||
-            strcmp(view.facts->dc, self->facts->dc) != 0)
-            continue;
-        left--;
+    for (uint32_t left = ROSTER_SENIORS; left > 0; left--) {
+        rank = next_oldest(members, self, rank);
+        if (rank == UINT32_MAX) return;
         for (uint32_t i = 0; i < roster->count; i++)
-            roster->nodes[i].is_senior |= roster->nodes[i].number == number;
+            roster->nodes[i].is_senior |=
+                roster->nodes[i].number == rank % RING_NUMBERS;
     }
 }
 

@@ -10,6 +10,9 @@
 
 struct ring;
 
+/* A member_rank() follows. The line is dropped when that number is freed. */
+#define AGREED_PRIMARIES "primaries-"
+
 /*
  * Save and publish lines, ignoring their `version`. Names contain no spaces;
  * values are one line and not empty. Returns false, and changes nothing, if the

@@ -18,10 +18,15 @@
 
 enum { LINE_NAME_BYTES = 24 };
 
+/* The rank keeps the line from passing to the number's next holder. */
 static struct bytes
-line_name(uint32_t number, char name[LINE_NAME_BYTES])
+line_name(const struct ring *ring, uint32_t number, char name[LINE_NAME_BYTES])
 {
-    (void)snprintf(name, LINE_NAME_BYTES, "primaries-%u", number);
+    struct member_view view = {0};
+
+    (void)members_by_number(ring_members(ring), number, &view);
+    (void)snprintf(name, LINE_NAME_BYTES, AGREED_PRIMARIES "%u",
+                   member_rank(view.era, number));
     return bytes_str(name);
 }
 
@@ -33,7 +38,7 @@ are_off(const struct ring *ring, uint32_t number)
     bool is_off;
 
     pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
-    is_off = bytes_equal(pairs_value(pairs, line_name(number, name)),
+    is_off = bytes_equal(pairs_value(pairs, line_name(ring, number, name)),
                          BYTES_LIT("off"));
     mem_free(pairs);
     return is_off;
@@ -65,7 +70,8 @@ primaries_set(struct worker *worker, uint32_t number, bool is_off)
                "then run 'kula-ctl upgrade finalize'";
     if (is_off && !has_successor(worker_ring(worker), number))
         return "ERR no other node can take over its primaries";
-    if (!agreed_put(worker, line_name(number, name), bytes_str(value)))
+    if (!agreed_put(worker, line_name(worker_ring(worker), number, name),
+                    bytes_str(value)))
         return "ERR the ring-wide settings are full or not loaded yet";
     events_record(worker, EVENT_OPERATOR, "primaries",
                   "turned primaries %s for node %u", value, number);

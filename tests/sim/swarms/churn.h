@@ -22,6 +22,7 @@ struct churn {
     uint64_t seen[SIM_NODES_MAX];   /* each node's epoch at the last look */
     uint64_t layouts[CHURN_EPOCHS]; /* a hash by epoch; 0: not seen */
     uint64_t removed[CHURN_EPOCHS]; /* its first 64 removed numbers */
+    uint32_t eras[CHURN_EPOCHS];
 };
 
 /* Have a random node propose a random change. Removing a dead member loses a
@@ -29,7 +30,8 @@ struct churn {
  */
 bool churn_propose(struct churn *churn, bool *may_lose);
 /* Check that all nodes follow one history of layouts, in which removals are
- * final. So the sides of a partition cannot have removed each other. */
+ * final within an era. So the sides of a partition cannot have removed each
+ * other. */
 void churn_check(struct churn *churn);
 /* Return true once no change runs, or the leader says that it cannot do without
  * a member. Otherwise set `why`. */

@@ -73,6 +73,7 @@ struct world {
     bool may_lose;                  /* settled since the last lost memory */
     bool is_noisy;
     uint32_t recycled;
+    bool has_exiled; /* a node has been replaced, to return from old files */
     int64_t full_until_ms[SIM_NODES_MAX]; /* of its disk; 0: it has space */
     bool has_edited_racks;
     uint32_t several; /* see ring_client.h */

@@ -7,6 +7,7 @@
  */
 #include "sim/swarms/ring_swarm.h"
 
+#include "cluster/member/inside.h"
 #include "cluster/replication/host/sets.h"
 #include "sim/inside.h"
 #include "storage/log/room.h"
@@ -316,6 +317,64 @@ edit_racks(struct world *world, struct totals *totals)
     totals->faults[RACK_EDIT]++;
 }
 
+/* Return true if the ring became quiet in that era or a later one. */
+static bool
+await_era(struct world *world, uint32_t era)
+{
+    for (int64_t waited_ms = 0; waited_ms < 120000; waited_ms += 100) {
+        if (check_is_steady(world->sim, world->present, NULL) &&
+            members_era(sim_members(world->sim, 0)) >= era)
+            return true;
+        (void)sim_run_for(world->sim, 100);
+        faults_recycle_removed(world, true);
+    }
+    return false;
+}
+
+/* Replace a node. Once its number is freed, its old files run for a while in
+ * place of its successor. They must exit as removed. */
+static void
+return_from_old_files(struct world *world, uint32_t node)
+{
+    struct sim *sim = world->sim;
+    uint32_t era = members_era(sim_members(sim, node));
+    struct sim_files *old, *heir;
+
+    say(world, "exile", node);
+    world->has_exiled = true;
+    crash_one(world, node, false);
+    old = sim_take_files(sim, node);
+    sim_start(sim, node);
+    if (!await_era(world, era + 1))
+        verdict_add(&world->verdict, "the ring frees no numbers");
+    crash_one(world, node, false);
+    heir = sim_take_files(sim, node);
+    say(world, "return from old files", node);
+    sim_put_files(sim, node, old);
+    sim_start(sim, node);
+    for (int64_t waited_ms = 0;
+         !members_self_is_removed(sim_members(sim, node)); waited_ms += 100) {
+        if (waited_ms > 60000) {
+            verdict_add(&world->verdict, "a forgotten node stays");
+            break;
+        }
+        (void)sim_run_for(sim, 100);
+    }
+    crash_one(world, node, false);
+    sim_put_files(sim, node, heir);
+    sim_start(sim, node);
+    world->may_lose = false;
+}
+
+/* Numbers are freed only in a ring without faults, so end those first. */
+static void
+exile(struct world *world, uint32_t node)
+{
+    faults_keep_disks_full(world, true);
+    faults_end(world, true);
+    if (await_era(world, 0)) return_from_old_files(world, node);
+}
+
 void
 faults_change_members(struct world *world, struct totals *totals)
 {
@@ -323,6 +382,9 @@ faults_change_members(struct world *world, struct totals *totals)
 
     if (world->with.logs && rng_below(&world->dice, 200) == 0)
         begin_full_disk(world, node, totals);
+    if (world->ring->frees_numbers && !world->has_exiled &&
+        !world->plan.heals_itself && rng_below(&world->dice, 300) == 0)
+        exile(world, node);
     if (rng_below(&world->dice, 300) == 0) edit_racks(world, totals);
     if (rng_below(&world->dice, 10) == 0)
         totals->faults[CHANGE] +=
@@ -334,11 +396,24 @@ faults_change_members(struct world *world, struct totals *totals)
     totals->faults[WIPED]++;
 }
 
+/* Three seeds in four free numbers after every removal. */
+static void
+choose_freeing(struct world *world)
+{
+    if (world->ring->frees_numbers || world->sim->config.seed % 4 == 0) return;
+    world->ring->frees_numbers = true;
+    for (uint32_t i = 0; i < world->present; i++) {
+        if (sim_is_up(world->sim, i))
+            sim_members(world->sim, i)->frees_at_once = true;
+    }
+}
+
 void
 faults_recycle_removed(struct world *world, bool at_once)
 {
     uint32_t i;
 
+    choose_freeing(world);
     churn_check(&world->churn);
     for (i = 0; i < world->present; i++) {
         if (!sim_is_up(world->sim, i) ||

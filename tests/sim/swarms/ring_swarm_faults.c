@@ -345,7 +345,8 @@ return_from_old_files(struct world *world, uint32_t node)
     crash_one(world, node, false);
     old = sim_take_files(sim, node);
     sim_start(sim, node);
-    if (!await_era(world, era + 1))
+    /* On a slow link, the clients can keep a follower behind all the time. */
+    if (!await_era(world, era + 1) && members_era(sim_members(sim, 0)) <= era)
         verdict_add(&world->verdict, "the ring frees no numbers");
     crash_one(world, node, false);
     heir = sim_take_files(sim, node);

@@ -32,6 +32,8 @@ struct settings {
     struct entry entries[SETTING_COUNT];
     struct renames renames;
     struct ring_file ring_file; /* as last loaded; under the lock */
+    char ring_file_digest[RING_FILE_DIGEST_ROOM]; /* in force; likewise */
+    bool is_ring_file_outdated; /* belongs to the thread that reloads */
     struct buf
         users; /* of each `user` line: its place and itself, each + NUL */
 };

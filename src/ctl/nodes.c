@@ -26,7 +26,7 @@ static const struct field {
     {"keys", FIELD_INT},        {"memory_bytes", FIELD_INT},
     {"ops_per_s", FIELD_INT},   {"version", FIELD_TEXT},
     {"age_s", FIELD_INT},       {"self", FIELD_BOOL},
-    {"tls_port", FIELD_INT},
+    {"ring_file", FIELD_TEXT},  {"tls_port", FIELD_INT},
 };
 
 static void

@@ -318,6 +318,7 @@ json_node(const struct status *status, const struct gathered *node,
     json_text(json, "refuses_writes",
               value_text(node->answer, "refuses_writes"));
     json_text(json, "version", value_text(row, "version"));
+    json_text(json, "ring_file", value_text(row, "ring_file"));
     status_vitals_write_json(node, json);
     json_close(json, '}');
 }

@@ -12,6 +12,7 @@
 #include "base/ticks.h"
 #include "cluster/member/condition.h"
 #include "cluster/replication/host/summary.h"
+#include "config/ring_file.h"
 #include "coord/coord.h"
 #include "node/links/loading.h"
 #include "node/readiness.h"
@@ -221,7 +222,7 @@ is_reachable(const struct report *report, const struct member_view *view)
            (ring_view_health(report->view, view->number) & PEER_REACHABLE);
 }
 
-enum { NODE_PAIRS = 31 };
+enum { NODE_PAIRS = 32 };
 
 static const char *
 phase_of(const struct member_facts *facts)
@@ -292,8 +293,12 @@ put_member(struct report *report, const struct member_view *view,
     };
     int64_t now_ms = report->call->env->now_ms;
     int64_t age_ms = now_ms - view->up_since_ms;
+    char digest[RING_FILE_DIGEST_ROOM] = "";
 
-    if (view->is_self) figures = own_figures(report);
+    if (view->is_self) {
+        figures = own_figures(report);
+        ring_file_digest(report->call->env->shared->settings, digest);
+    }
     reply_map(report->reply, NODE_PAIRS);
     put_text(report, "id", id);
     put_int(report, "number", view->number);
@@ -315,6 +320,7 @@ put_member(struct report *report, const struct member_view *view,
             view->extras != NULL ? view->extras->tls_port : 0);
     put_endpoint(report, view->endpoint);
     put_loading(report, view);
+    put_text(report, "ring_file", digest);
 }
 
 /* A node without a ring: it owns all slots, and misses nothing. */

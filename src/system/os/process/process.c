@@ -262,6 +262,12 @@ process_reset_oom_score(void)
 }
 
 int
+process_hide_memory(void)
+{
+    return write_small("/proc/self/coredump_filter", "0");
+}
+
+int
 process_disable_thp(void)
 {
     return prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0) == 0 ? ERR_OK : ERR_SYSTEM;

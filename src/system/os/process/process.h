@@ -42,6 +42,8 @@ uint64_t process_raise_files(uint64_t want);
 WARN_UNUSED int process_oom_score(int64_t score, bool is_relative);
 /* As it was before the first of these. */
 WARN_UNUSED int process_reset_oom_score(void);
+/* Leave all memory out of core dumps, also of those that go to a program. */
+WARN_UNUSED int process_hide_memory(void);
 WARN_UNUSED int process_disable_thp(void);
 
 /*

@@ -34,6 +34,8 @@ advice_for(const char *name)
          "to add a node, run 'kula-ctl join' on its host, or start kula-server "
          "with ring-seeds and an empty dir"},
         {{"create", "new", "setup"}, "did you mean 'init'?"},
+        {{"apply", "push", "reload", "restart"}, "did you mean 'deploy'?"},
+        {{"user", "useradd", "add-user"}, "did you mean 'adduser'?"},
         {{"rotate", "passwd"}, "did you mean 'rekey'?"},
         {{"get", "set", "del", "keys", "scan", "flushall"},
          "send commands with redis-cli"},

@@ -54,9 +54,11 @@ struct ctl {
     char *url_login;                         /* owned; only for options.c */
     char *sentinel_user, *sentinel_password; /* owned; only of a source */
     const char *ring_path; /* the ring file that gave the password, or NULL */
-    const char *ring;      /* of --ring or KULA_RING; NULL: none */
+    bool is_password_for_tls;         /* that file has a TLS port */
+    const char *ring;                 /* of --ring or KULA_RING; NULL: none */
     struct authority *ring_authority; /* owned; what `tls` has from that file */
     char *ring_ca_file;               /* likewise */
+    char *ring_digest;                /* owned; of `ring`, once it is read */
     bool may_be_user;   /* the password is a URL's single word before the @ */
     struct ctl_tls tls; /* for TCP connections */
     struct ctl_tls source_tls; /* the same, without the environment's part */
@@ -81,6 +83,7 @@ struct ctl {
     uint32_t name_count;
     const char *address, *into;  /* join; NULL: not given */
     bool is_cache, is_finishing; /* init; rekey */
+    bool is_restarting;          /* deploy */
     bool is_json, has_color;
 };
 
@@ -91,6 +94,8 @@ struct ctl {
 #define CTL_VERBS(X)                                                           \
     X("init", init_run)                                                        \
     X("join", join_run)                                                        \
+    X("deploy", deploy_run)                                                    \
+    X("adduser", adduser_run)                                                  \
     X("rekey", rekey_run)                                                      \
     X("status", status_run)                                                    \
     X("ready", ready_run)                                                      \

@@ -367,6 +367,7 @@ static const struct row {
     {"--address", TEXT(address)},
     {"--into", TEXT(into)},
     {"--finish", FLAG(is_finishing)},
+    {"--restart", FLAG(is_restarting)},
     {"--relay", FLAG(is_relayed)},
     {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING, 0},
     {"--help", OPTION_HELP, NOTHING, 0},
@@ -559,6 +560,19 @@ take_word(struct parse *parse, const char *word)
     }
 }
 
+/* A negative number is a value, and so is an ACL rule such as -flushall. */
+static bool
+is_option_here(const struct parse *parse, const char *arg)
+{
+    bool takes_rules = parse->verb != NULL &&
+                       strcmp(parse->verb, "adduser") == 0 &&
+                       parse->ctl->word_count >= 2;
+
+    return !parse->has_only_words && arg[0] == '-' &&
+           arg[1 + strspn(arg + 1, "0123456789")] != '\0' &&
+           (!takes_rules || arg[1] == '-' || find_option(bytes_str(arg)) >= 0);
+}
+
 /* "" if it is not there. */
 static const char *
 env(const char *name)
@@ -690,9 +704,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
     code = take_environment(ctl);
     for (; code == CTL_OK && parse.at < argc; parse.at++) {
         const char *arg = argv[parse.at];
-        /* A negative number is a value, not an option. */
-        bool is_option = !parse.has_only_words && arg[0] == '-' &&
-                         arg[1 + strspn(arg + 1, "0123456789")] != '\0';
+        bool is_option = is_option_here(&parse, arg);
 
         if (is_option && !strcmp(arg, "--")) {
             parse.has_only_words = true;
@@ -786,6 +798,7 @@ options_deinit(struct ctl *ctl)
     mem_free(ctl->names);
     authority_free(ctl->ring_authority);
     mem_free(ctl->ring_ca_file);
+    mem_free(ctl->ring_digest);
     mem_free(ctl->user);
     mem_free(ctl->password);
     mem_free(ctl->url_login);

@@ -114,6 +114,7 @@ depends_on_view(int count, const char **words)
     static const char *const commands[][2] = {
         {"CLIENT", "LIST"}, {"CLIENT", "PAUSE"},  {"CLIENT", "UNPAUSE"},
         {"CONFIG", "SET"},  {"INFO", "keyspace"}, {"SLOWLOG", "GET"},
+        {"ACL", "LOG"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(commands) && count > 1; i++) {
@@ -201,6 +202,11 @@ explain_refusal(struct peer *peer, const struct ctl *ctl)
                        "either it has another version of that file, or CONFIG "
                        "SET has overridden the password until the next rekey)",
                        ctl->ring_path);
+    else if (starts_with(peer->error, "WRONGPASS") &&
+             strchr(ctl->password, '\n') != NULL)
+        (void)snprintf(peer->error + used, sizeof(peer->error) - used,
+                       " (the password contains a newline, perhaps the last "
+                       "byte of its file)");
     return false;
 }
 
@@ -236,6 +242,15 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
 
         (void)snprintf(why, sizeof(why), "%s%s", context->errstr, advice);
         (void)fails(peer, CTL_NO_CONNECTION, where, why);
+        peer_close(peer);
+        return false;
+    }
+    if (ctl->is_password_for_tls && !ctl->tls.is_on &&
+        where != ctl->socket_path) {
+        (void)fails(peer, CTL_NO_CONNECTION, where,
+                    "the ring file's password is sent only over TLS. Use "
+                    "rediss:// and the TLS port in -u or KULA_URL, or give a "
+                    "password with REDISCLI_AUTH");
         peer_close(peer);
         return false;
     }

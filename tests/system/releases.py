@@ -1,7 +1,8 @@
 """The server of the previous release, and the stored data of all releases.
 
-KULA_PREVIOUS_SERVER names that kula-server. Without it, the server is built
-from git, once, into $KULA_TEST_CACHE/releases. Running this file does that.
+KULA_PREVIOUS_SERVER names that kula-server, with its kula-ctl beside it.
+Without it, both are built from git, once, into $KULA_TEST_CACHE/releases.
+Running this file does that.
 
 No older server is built, because rings upgrade one release at a time. What
 those stored is in tests/golden, and found_at_level() starts a ring of theirs.
@@ -51,10 +52,12 @@ def build(commit, target):
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
                     ["./configure", "--disable-lto",
                      "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
-                    ["make", f"-j{jobs}", "src/kula-server"]):
+                    ["make", f"-j{jobs}", "src/kula-server",
+                     "src/kula-ctl"]):
         result = run(*command, cwd=top, env=environment,
                      timeout=20 * TIMEOUT)
         assert result.returncode == 0, result.stdout + result.stderr
+    (top / "src/kula-ctl").rename(target.with_name("kula-ctl"))
     (top / "src/kula-server").rename(target)
     shutil.rmtree(top)
 
@@ -67,7 +70,7 @@ def old_server(commit):
         os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kula")
     server = Path(cache, "releases", commit, "kula-server").resolve()
     with locked(server.parent):
-        if not server.exists():
+        if not (server.exists() and server.with_name("kula-ctl").exists()):
             build(commit, server)
     return server
 

@@ -46,7 +46,7 @@ def test_each_verb_explains_its_options_and_has_valid_examples(tmp_path):
                 assert re.search(rf"^    {option}\b.*\n        \w", form, re.M)
             assert re.search(rf"^    \$ kula-ctl .*{verb}", form, re.M), verb
         for example in re.findall(r"^    \$ kula-ctl ([^|&\n]*)", text, re.M):
-            if verb in ("init", "join", "rekey"):
+            if verb in ("init", "join", "adduser", "rekey"):
                 continue  # test_ring_setup.py runs these in their order
             example = re.sub(r"10\.0\.0\.\d+(:\d+)?", nobody, example)
             words = shlex.split(example.replace(" /", " "))

@@ -47,7 +47,7 @@ class Reader(Addresses):
         self.remaining = list(procedures())
         self.kept = ""  # what earlier blocks left in the reader's shell
         (folder / "bin").mkdir()
-        for name in ("ssh", "scp", "systemctl", "chown"):
+        for name in ("ssh", "scp", "sudo", "systemctl", "chown"):
             (folder / "bin" / name).symlink_to(TOP / "tests/system/guide_hosts")
         self.env = {
             **os.environ, "GUIDE_ROOT": str(folder),
@@ -56,6 +56,7 @@ class Reader(Addresses):
     def script(self, block):
         block = re.sub(r" /(root|backup)\b", rf" {self.root}/\1",
                        self.localize(block))
+        block = block.replace("kula-ctl deploy", "kula-ctl --yes deploy")
         script = f"cd {self.root}\n{self.kept}{block}"
         self.kept += "".join(re.findall(
             r"^export KULA_RING.*?\n|^admin\(.*?^}\n", block, re.M | re.S))
@@ -86,17 +87,7 @@ class Reader(Addresses):
                 for user in ("default", "app", "backup", "metrics")}
 
     def deploy(self):
-        """systemctl does not wait for a reload, so wait for the nodes' logs."""
-        def reloads():
-            return [(self.root / self.localize(host) / "log").read_text()
-                    .count("configuration reloaded") for host in HOSTS]
-
-        before = reloads()
-        self.look_up("Change settings")
-        wait_for(lambda: all(map(int.__gt__, reloads(), before)), "the reloads")
-
-    def restart(self):
-        assert len(re.findall("^HEALTHY", self.look_up("Restart"), re.M)) == 3
+        assert self.look_up("Change settings").count(": loaded\n") == 3
 
     @contextlib.contextmanager
     def following(self, heading):
@@ -188,11 +179,12 @@ def change_the_nodes(reader):
 
     assert reader.follow("Check the ring").startswith("HEALTHY")
     assert "\nuser metrics on" in reader.follow("Send a command")
-    assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
+    assert reader.follow("Restart").count(": restarting\n") == 3
     reader.follow("Upgrade")
     assert "\nHEALTHY: ring shop, 6" in reader.follow("Add a node")
     assert greeting_at("10.0.0.4") == b"hello"
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Remove a node")
+    reader.follow("Remove a node")
     assert not list(reader.root.glob(reader.localize("10.0.0.4/etc/kula/*")))
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Replace a host")
     assert greeting_at("10.0.0.3") == b"hello"
@@ -214,20 +206,17 @@ def change_the_configuration(reader):
         ring.write("slowlog-max-len 1000\n")
     reader.follow("Change settings")
     wait_for(lambda: "1000" in admin.config_get("slowlog-max-len").values())
+    reader.follow("Add a user")
+    assert reader.accepts("billing", reader.password("billing"))
     old = reader.password("app")
     reader.follow("Rotate a password")
-    reader.deploy()
     wait_for(lambda: reader.accepts("app", reader.password("app")))
     assert reader.accepts("app", old)
     reader.follow("Rotate a password")
-    reader.deploy()
     wait_for(lambda: not reader.accepts("app", old))
     stolen = reader.password("default")  # the replaced host's file has it
     reader.follow("Replace all secrets")
-    reader.deploy()
-    reader.restart()
     reader.follow("Replace all secrets")
-    reader.deploy()
     assert not any(reader.accepts(None, stolen, host) for host in HOSTS)
 
 
@@ -283,10 +272,9 @@ def test_a_ring_of_the_former_guide_works_and_adopts_a_ring_file(
 
     old = reader.password("app")
     reader.look_up("Replace all secrets")
-    reader.deploy()
-    assert cache.get("greeting") == b"hello" and reader.accepts("app", old)
+    assert wait_for(lambda: cache.get("greeting")) == b"hello"
+    assert reader.accepts("app", old)
     reader.look_up("Replace all secrets", 1)
-    reader.deploy()
     wait_for(lambda: not reader.accepts("app", old))
 
 
@@ -297,7 +285,7 @@ def test_configuration_starts_a_secured_ring(root, monkeypatch):  # noqa: F811
     monkeypatch.chdir(reader.home)
     assert connect(reader).set("greeting", "hello")
 
-    # Loops fail at their first bad step, even without the shell's -e.
+    # A file with an error reaches no host.
     reader.edit_ring(lambda text: text + "slowlog-maxlen 5\n")
     for heading in "Change settings", "Restart":
         done = run("sh", "-c", reader.script(block_of(heading)), env=reader.env)

@@ -12,7 +12,7 @@ import redis
 from redis.sentinel import Sentinel
 
 from harness import CTL, TIMEOUT, run, wait_for
-from test_docs import root  # noqa: F401
+from test_docs import root, shell  # noqa: F401
 from test_guide import HOSTS, Reader, install
 from test_ring_setup import contents
 
@@ -20,13 +20,13 @@ from test_ring_setup import contents
 class Load(threading.Thread):
     """Writes on one lasting connection, and on a new one for each request."""
 
-    def __init__(self, reader, ca, password):
+    def __init__(self, reader, ca, password, user="app"):
         super().__init__()
         options = {"ssl": True, "ssl_ca_certs": ca, "ssl_check_hostname": True,
                    "socket_timeout": TIMEOUT}
         self.sentinel = Sentinel(
             [reader.localize(f"{host}:26379").split(":") for host in HOSTS],
-            sentinel_kwargs=options, username="app", password=password,
+            sentinel_kwargs=options, username=user, password=password,
             **options)
         self.count, self.errors, self.is_wanted = 0, [], True
 
@@ -125,18 +125,17 @@ def test_only_restarts_interrupt_and_nothing_old_works(
     with contextlib.ExitStack() as later:
         with Load(reader, stolen / "ca.crt", passwords["app"]) as old:
             old.advance()
-            reader.look_up("Replace all secrets")
+            shell(reader.script("kula-ctl rekey shop"), env=reader.env)
             reader.deploy()
             old.advance()
             assert old.errors == []
-            reader.restart()
+            reader.look_up("Restart")
             shutil.copy(reader.home / "ca.crt", root / "new.crt")
             new = later.enter_context(
                 Load(reader, root / "new.crt", reader.password("app")))
             new.advance()
             old.advance()
         reader.look_up("Replace all secrets", 1)
-        reader.deploy()
         new.advance()
     print(f"{old.count + new.count} requests, {old.errors + new.errors}")
     assert new.errors == []

@@ -1,12 +1,15 @@
-"""What init, join and rekey do to files, and what --ring takes from one.
+"""What the verbs for a ring file do to files, and what --ring takes from one.
 
 test_guide.py and test_rekey.py use them on running rings."""
 
+import base64
 import fcntl
 import hashlib
 import json
 import os
 import re
+import shutil
+import socket
 
 import pytest
 
@@ -35,7 +38,7 @@ def value(ring, name):
 
 
 def rule_of(file):
-    return "#" + hashlib.sha256(file.read_bytes().strip()).hexdigest()
+    return "#" + hashlib.sha256(file.read_bytes()).hexdigest()
 
 
 @pytest.fixture
@@ -87,9 +90,9 @@ def test_mistaken_arguments_create_nothing(ring):
 
 
 def test_examples_of_the_help_run(tmp_path):
-    for verb in "init", "rekey":
+    for verb in "init", "adduser", "rekey":
         for example in re.findall(r"\$ kula-ctl (.*)", ctl(f"help {verb}")):
-            ctl(example, cwd=tmp_path)
+            ctl(example.replace("'", ""), cwd=tmp_path)
             ctl("rekey shop --finish --force", cwd=tmp_path)
     ring = (tmp_path / "shop/ring").read_text().replace("10.0.0.", "127.0.3.")
     for example in re.findall(r"\$ kula-ctl (.*) <", ctl("help join")):
@@ -180,9 +183,6 @@ def test_rekey_adds_passwords_and_finish_drops_the_old(ring):
     second = contents(ring.parent)
     for line in "rekey shop", "rekey shop app":
         assert "--finish" in ctl(line, 8)
-    os.rename("shop/app.password", "away")
-    ctl("rekey shop --finish", 6)
-    os.rename("away", "shop/app.password")
     assert contents(ring.parent) == second
 
     assert json.loads(ctl("rekey shop --finish --force --json"))["finished"]
@@ -206,8 +206,106 @@ def test_rekey_of_a_user_changes_nothing_else(ring, user, line, files):
     ctl("rekey shop --finish --force")
     after = contents(ring.parent)
     assert {name for name in after if after[name] != before[name]} == files
-    changed, = {*after["ring"].splitlines()} - {*before["ring"].splitlines()}
+    serial, changed = sorted(
+        {*after["ring"].splitlines()} - {*before["ring"].splitlines()})
+    assert serial.startswith(b"# kula-serial")
     assert changed.decode().startswith(line)
+
+
+@pytest.mark.parametrize("fate", ["moved", "emptied", "put back"])
+def test_finish_needs_no_password_file(ring, fate):
+    file = ring.with_name("app.password")
+    old = file.read_text()
+    ctl("rekey shop app")
+    new = rule_of(file)
+    for each in ring.parent.glob("*.old"):
+        each.unlink()
+    file.write_text(old if fate == "put back" else "")
+    if fate == "moved":
+        file.unlink()
+    assert "Dropped" in ctl("rekey shop --finish --force")
+    assert re.findall(r"#\w+", value(ring, "user app")) == [new]
+    assert "kula-old" not in ring.read_text()
+
+
+@pytest.mark.parametrize("left", ["ring.old", "app.password", None])
+def test_finish_ends_a_rotation_without_records_or_says_why_not(ring, left):
+    """Release 0.9 wrote none, and ended password files with a newline."""
+    file = ring.with_name("app.password")
+    ctl("rekey shop app")
+    new = rule_of(file)
+    file.write_text(file.read_text() + "\n")
+    ring.write_text(re.sub("# kula-.*\n", "", ring.read_text()))
+    for name in {"ring.old", "app.password"} - {left}:
+        ring.with_name(name).unlink()
+    ctl("adduser shop billing")
+    said = ctl("rekey shop --finish --force", 0 if left else 6)
+    assert ("does not record which are old" in said) == (not left)
+    rules = re.findall(r"#\w+", value(ring, "user app"))
+    assert rules[0 if left else 1:] == [new]
+
+
+def test_finish_spares_a_user_that_is_meant_to_have_two_passwords(ring):
+    ring.write_text(ring.read_text() + "user jobs on >a >b +get\n")
+    for user in "app", "default":
+        ctl(f"rekey shop {user}")
+        ctl("rekey shop --finish --force")
+    assert value(ring, "user jobs") == "on >a >b +get"
+
+
+def test_adduser_copies_the_rights_of_app_or_takes_others(ring):
+    rights = value(ring, "user app").split(maxsplit=2)[2]
+    ctl("rekey shop app")  # its two passwords are not copied
+    told = json.loads(ctl("adduser shop/ billing --json"))
+    assert (told["user"], told["rules"]) == ("billing", rights)
+    ctl("adduser shop reports %R~a:* +@read -@admin -keys")
+    for user, rules in (("billing", rights),
+                        ("reports", "%R~a:* +@read -@admin -keys")):
+        file = ring.with_name(f"{user}.password")
+        assert value(ring, f"user {user}") == f"on {rule_of(file)} {rules}"
+        assert file.stat().st_mode & 0o077 == 0
+    join(ring.read_text())
+
+    before = contents(ring.parent)
+    for code, *words in (
+            (8, "billing"), (8, "default"), (2, "a/b"), (2, "a b"), (2, ""),
+            (2, "x", "+@al"), (2, "x", "nopass +get"), (2, "x", ">secret"),
+            (2, "x", "+get\nrequirepass a"), (2, "x", "+get '~a"),
+            (2, "x", "+get # +set"), (2, "x", "")):
+        assert run(CTL, "adduser", "shop", *words).returncode == code, words
+    assert contents(ring.parent) == before
+
+
+def test_join_refuses_older_secrets_until_the_serial_is_raised(ring):
+    older = ring.read_text()
+    ctl("adduser shop billing")
+    join(ring.read_text() + "maxmemory 1gb\n")
+    join(ring.read_text())  # an edit can be undone
+    for line in "", "--force":
+        advice = re.search("'(# kula-serial .*)'", join(older, line, 8))[1]
+    join(re.sub("# kula-serial .*", advice, older))
+
+
+def test_damage_to_the_file_is_named(ring):
+    text = ring.read_text()
+    for encode in base64.b64encode, base64.encodebytes:
+        assert "base64" in join(encode(text.encode()).decode(), code=7)
+    for newline in " ", "", "\\n":
+        assert "line breaks" in join(text.replace("\n", newline), code=7)
+    assert "Warning" not in join(text)
+    shutil.rmtree("etc")
+    said = join(re.sub("#.*", "", text))
+    assert re.findall(r"The user (\w+) has no password", said) == \
+        ["app", "backup", "metrics"]
+
+
+def test_the_rings_password_is_not_sent_without_tls(ring):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        said = ctl(f"--ring shop/ring -u redis://127.0.0.1:{port} version", 3)
+        with listener.accept()[0] as connection:
+            assert connection.recv(1000) == b""
+    assert "only over TLS" in said
 
 
 def test_a_failed_write_changes_nothing(ring):

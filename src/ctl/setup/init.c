@@ -10,6 +10,7 @@
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
 #include "ctl/setup/ring_copy.h"
+#include "ctl/wait.h"
 #include "system/server/seeds.h"
 
 #include <errno.h>
@@ -105,15 +106,20 @@ put_members(const struct new_ring *ring, struct buf *out)
     buf_must_printf(
         out,
         "# The ring file of %s. It gives full access, so keep it private.\n"
-        "# After an edit, run 'kula-ctl join' with it on each host, and "
-        "reload.\n"
+        "# After an edit, run 'kula-ctl deploy' on its folder.\n"
         "# kula.conf(5) explains the directives.\n"
-        "\n"
+        "\n",
+        ring->name);
+    /* Starting at the time makes it newer than any file of an earlier ring
+     * whose data directories are used again. */
+    ring_file_put_serial((uint64_t)wait_wall_ms() / 1000, out);
+    buf_must_printf(
+        out,
         "# Sentinel clients ask for this name. Nodes find the ring through "
         "the seeds.\n"
         "ring-name %s\n"
         "ring-seeds",
-        ring->name, ring->name);
+        ring->name);
     for (uint32_t i = 0; i < ring->host_count; i++) {
         bool is_v6 = strchr(ring->hosts[i], ':') != NULL;
 
@@ -254,11 +260,11 @@ write_files(const struct new_ring *ring, const struct authority *authority)
     authority_write(authority, &text);
     authority_write_public(authority, &ca);
     for (size_t i = 0; i < ARRAY_LEN(users) && code == CTL_OK; i++) {
-        char name[32], line[PASSWORD_ROOM + 1];
+        char name[32];
 
+        /* No newline follows, since a Kubernetes Secret would keep it. */
         (void)snprintf(name, sizeof(name), "%s" PASSWORD_SUFFIX, users[i].name);
-        (void)snprintf(line, sizeof(line), "%.48s\n", ring->passwords[i]);
-        code = folder_stage(&folder, name, bytes_str(line));
+        code = folder_stage(&folder, name, bytes_str(ring->passwords[i]));
     }
     if (code == CTL_OK) code = folder_stage(&folder, CA_FILE, buf_bytes(&ca));
     if (code == CTL_OK)

@@ -111,6 +111,7 @@ check_same_ring(struct join *join)
     struct ring_copy installed = {0};
     const char *problem = NULL;
     char path[PATH_ROOM];
+    int code = CTL_OK;
 
     if (join->is_first &&
         !settings_is_default(join->host, SETTING_RING_SEEDS)) {
@@ -130,7 +131,11 @@ check_same_ring(struct join *join)
         problem = "has a CA that the new file lacks. The new one is another "
                   "ring's, or is older, or this host has missed a rekey";
     }
+    /* --force does not help, because the node would refuse the file too. */
+    if (installed.authority != NULL)
+        code = ring_copy_check_age(&join->ring, join->ctl, &installed);
     ring_copy_deinit(&installed);
+    if (code != CTL_OK) return code;
     join->is_other_ring = problem != NULL;
     if (problem == NULL || join->ctl->is_forced) return CTL_OK;
     return ctl_fail(join->ctl, CTL_REFUSED,
@@ -263,6 +268,7 @@ add_warnings(struct join *join)
         buf_must_printf(&join->outcome.warnings, MOVE_ADVICE
                         ". With its old data, it cannot join that ring.\n");
     warn_if_bus_moves(join);
+    ring_copy_warn(&join->ring, &join->outcome.warnings);
     warn_if_ignored(join, SETTING_RACK, join->zone);
     warn_if_ignored(join, SETTING_ANNOUNCE_ADDRESS, join->ctl->address);
     if (address.size > 0 && !authority_permits(join->ring.authority, address))

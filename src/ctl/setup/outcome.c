@@ -10,8 +10,8 @@ outcome_init(struct outcome *outcome, const struct ctl *ctl)
     json_bool(&outcome->json, "ok", true);
 }
 
-static void
-put_array(struct json *json, const char *name, struct bytes lines)
+void
+outcome_put_array(struct json *json, const char *name, struct bytes lines)
 {
     json_open(json, name, '[');
     while (lines.size > 0)
@@ -48,8 +48,9 @@ put_steps(struct buf *out, struct bytes lines)
 int
 outcome_finish(struct outcome *outcome, const struct ctl *ctl, int code)
 {
-    put_array(&outcome->json, "warnings", buf_bytes(&outcome->warnings));
-    put_array(&outcome->json, "next", buf_bytes(&outcome->steps));
+    outcome_put_array(&outcome->json, "warnings",
+                      buf_bytes(&outcome->warnings));
+    outcome_put_array(&outcome->json, "next", buf_bytes(&outcome->steps));
     json_finish(&outcome->json);
     put_lines(&outcome->done, "Warning: ", buf_bytes(&outcome->warnings));
     put_steps(&outcome->done, buf_bytes(&outcome->steps));

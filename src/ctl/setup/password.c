@@ -1,5 +1,6 @@
 #include "ctl/setup/password.h"
 
+#include "base/compare.h"
 #include "base/memory.h"
 #include "config/line.h"
 
@@ -77,15 +78,38 @@ is_password(const struct words *words)
            (words->word.data[0] == '>' || words->word.data[0] == '#');
 }
 
-static bool
-grants(struct bytes rule, struct bytes password)
+static void
+hash_word(struct bytes word, char out[PASSWORD_RULE_ROOM])
 {
-    char hashed[PASSWORD_RULE_ROOM];
+    if (word.data[0] == '#') {
+        memset(out, 0, PASSWORD_RULE_ROOM);
+        memcpy(out, word.data, min_u64(word.size, PASSWORD_RULE_ROOM - 1));
+    } else {
+        password_rule(bytes_of(word.data + 1, word.size - 1), out);
+    }
+}
 
-    password_rule(password, hashed);
-    return rule.data[0] == '#'
-               ? bytes_equal(rule, bytes_str(hashed))
-               : bytes_equal(bytes_of(rule.data + 1, rule.size - 1), password);
+void
+password_list(struct bytes line, struct buf *rules)
+{
+    struct words words = words_of(line);
+    char rule[PASSWORD_RULE_ROOM];
+
+    while (next_word(&words)) {
+        if (!is_password(&words)) continue;
+        hash_word(words.word, rule);
+        buf_must_add(rules, rule, sizeof(rule));
+    }
+    mem_free(words.scratch);
+}
+
+bool
+password_is_listed(struct bytes rules, const char *rule)
+{
+    for (size_t at = 0; at < rules.size; at += PASSWORD_RULE_ROOM) {
+        if (strcmp(rules.data + at, rule) == 0) return true;
+    }
+    return false;
 }
 
 bool
@@ -107,24 +131,50 @@ password_add(struct bytes line, struct bytes password, struct buf *out)
     return true;
 }
 
-bool
-password_keep_only(struct bytes line, struct bytes password, struct buf *out)
+void
+password_drop(struct bytes line, struct bytes rules, struct buf *out)
 {
     struct words words = words_of(line);
-    bool has_it = false, has_other = false;
-    size_t start = out->used;
+    char rule[PASSWORD_RULE_ROOM];
 
     while (next_word(&words)) {
-        if (is_password(&words) && !grants(words.word, password)) {
-            has_other = true;
-            continue;
+        if (is_password(&words)) {
+            hash_word(words.word, rule);
+            if (password_is_listed(rules, rule)) continue;
         }
-        has_it |= is_password(&words);
         buf_must_add(out, words.typed.data, words.typed.size);
     }
     buf_must_add(out, words.rest.data,
                  line.size - (size_t)(words.rest.data - line.data));
     mem_free(words.scratch);
-    if (!has_it || !has_other) out->used = start;
-    return has_it && has_other;
+}
+
+static bool
+is_about_login(struct bytes word)
+{
+    static const char *const flags[] = {"on", "off", "nopass", "resetpass",
+                                        "reset"};
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (bytes_is_nocase(word, flags[i])) return true;
+    }
+    return word.size > 0 && strchr("><#!", word.data[0]) != NULL;
+}
+
+bool
+password_copy_rights(struct bytes line, struct buf *out)
+{
+    struct words words = words_of(line);
+    bool has_only_rights = true;
+
+    while (next_word(&words)) {
+        if (words.count <= 2) continue;
+        if (is_about_login(words.word)) {
+            has_only_rights = false;
+        } else {
+            buf_must_add(out, words.typed.data, words.typed.size);
+        }
+    }
+    mem_free(words.scratch);
+    return has_only_rights;
 }

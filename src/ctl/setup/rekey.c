@@ -3,188 +3,58 @@
  * the first, the ring file accepts the clients' old CA and passwords beside the
  * new ones. The second, --finish, drops the old, once the nodes have the new.
  *
- * The folder holds all the state. A user's present password is the one in
- * USER.password, and any other in that user's line is old.
+ * The first run records the old passwords in the ring file (old_passwords.h),
+ * so the password files may be moved away.
  */
 #include "base/memory.h"
-#include "config/line.h"
-#include "config/ring_file.h"
 #include "config/text_file.h"
 #include "ctl/gather.h"
-#include "ctl/setup/folder.h"
+#include "ctl/setup/old_passwords.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
-#include "ctl/setup/ring_copy.h"
 #include "ctl/setup/ring_option.h"
 #include "ctl/wait.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#define JOIN_AND_RELOAD                                                        \
-    "ssh root@HOST 'kula-ctl join && systemctl reload kula-server' <%s/ring"
-
-enum {
-    NAME_ROOM = 200,
-    RELOAD_MS = 2000, /* a node reloads shortly after its signal */
-};
+enum { RELOAD_MS = 2000 }; /* a node reloads shortly after its signal */
 
 struct rekey {
     struct ctl *ctl;
-    const char *user;    /* NULL: the CA and all secrets */
-    char path[PATH_MAX]; /* of the ring file */
-    struct folder folder;
-    struct ring_copy ring;
-    struct ring_file parts;
-    struct buf text;    /* of the new ring file */
+    const char *user; /* NULL: the CA and all secrets */
+    struct ring_edit edit;
+    struct old_passwords old;
     struct buf changed; /* "NAME PASSWORD" lines, of the users that got one */
     bool has_admin_changed;
-    const redisReply *users; /* ACL LIST of the node being checked; borrowed */
     struct outcome outcome;
 };
-
-/* A line of the ring file, and its first two words. Longer ones are empty. */
-struct directive {
-    struct bytes line;
-    char name[NAME_ROOM], first[NAME_ROOM];
-};
-
-/* An editor appends its version of a line to `text`, or returns false. */
-typedef bool line_editor(struct rekey *rekey, const struct directive *line);
-
-static void
-read_directive(struct bytes line, struct directive *out)
-{
-    char *scratch = mem_must(line.size + 1);
-    char *fields[] = {out->name, out->first};
-    struct bytes words[2] = {0};
-
-    *out = (struct directive){.line = line};
-    /* It fills `words` even if the line has more. */
-    (void)line_split(line, scratch, words, ARRAY_LEN(words));
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (words[i].size > 0 && words[i].size < NAME_ROOM)
-            memcpy(fields[i], words[i].data, words[i].size);
-    }
-    mem_free(scratch);
-}
-
-/* Write the directives of the new file. Return how many lines changed. */
-static uint32_t
-edit_lines(struct rekey *rekey, line_editor *editor)
-{
-    struct bytes rest = buf_bytes(&rekey->parts.directives);
-    bool follows_blank = true;
-    uint32_t count = 0;
-
-    rekey->text.used = 0;
-    while (rest.size > 0) {
-        struct bytes line = text_file_trim(text_file_next_line(&rest));
-        struct directive directive;
-
-        /* The PEM blocks have left a run of empty lines. */
-        if (line.size == 0 && follows_blank) continue;
-        follows_blank = line.size == 0;
-        read_directive(line, &directive);
-        if (editor(rekey, &directive)) {
-            count++;
-        } else {
-            buf_must_add(&rekey->text, line.data, line.size);
-        }
-        buf_must_add(&rekey->text, "\n", 1);
-    }
-    return count;
-}
-
-static const char *
-file_of(struct bytes user, const char *suffix, char out[PATH_MAX])
-{
-    (void)snprintf(out, PATH_MAX, "%.*s" PASSWORD_SUFFIX "%s", (int)user.size,
-                   user.data, suffix);
-    return out;
-}
-
-static bool
-is_user(const struct directive *line)
-{
-    return strcasecmp(line->name, "user") == 0;
-}
-
-static bool
-can_have_file(const char *user)
-{
-    return user[0] != '\0' && strpbrk(user, "/ \t\r\n") == NULL;
-}
 
 /* ---- the second run ---- */
 
 static bool
-drop_old_passwords(struct rekey *rekey, const struct directive *line)
+is_unfinished(const struct rekey *rekey)
 {
-    struct buf password = {0};
-    char name[PATH_MAX];
-    bool is_changed =
-        is_user(line) && can_have_file(line->first) &&
-        folder_read(&rekey->folder, file_of(bytes_str(line->first), "", name),
-                    &password) &&
-        password_keep_only(line->line, text_file_trim(buf_bytes(&password)),
-                           &rekey->text);
-
-    buf_deinit(&password);
-    return is_changed;
+    return rekey->old.kept.used > 0 ||
+           authority_has_previous(rekey->edit.ring.authority) ||
+           folder_has(&rekey->edit.folder, RING_FILE FOLDER_OLD);
 }
 
-/* Without USER.password, the rekey would seem finished while both still work.
- */
+/* Return true if the ACL LIST `users` has all the passwords that will stay. */
 static bool
-has_lost_password(struct rekey *rekey, const struct directive *line)
+has_new_passwords(const struct rekey *rekey, const redisReply *users)
 {
-    struct bytes user = bytes_str(line->first);
-    char name[PATH_MAX];
+    const struct buf *kept = &rekey->old.kept;
 
-    if (!is_user(line) || !can_have_file(line->first) ||
-        folder_has(&rekey->folder, file_of(user, "", name)))
-        return false;
-    return folder_has(&rekey->folder, file_of(user, FOLDER_OLD, name));
-}
+    for (size_t at = 0; at < kept->used; at += PASSWORD_RULE_ROOM) {
+        bool is_found = false;
 
-static bool
-remove_old_password_file(struct rekey *rekey, const struct directive *line)
-{
-    char name[PATH_MAX];
+        for (size_t i = 0; i < value_count(users) && !is_found; i++) {
+            const char *user = value_at(users, i)->str;
 
-    if (is_user(line) && can_have_file(line->first))
-        (void)unlinkat(rekey->folder.fd,
-                       file_of(bytes_str(line->first), FOLDER_OLD, name), 0);
-    return false;
-}
-
-static bool
-is_unfinished(struct rekey *rekey)
-{
-    return edit_lines(rekey, drop_old_passwords) > 0 ||
-           authority_has_previous(rekey->ring.authority) ||
-           folder_has(&rekey->folder, RING_FILE FOLDER_OLD);
-}
-
-/* Return true if the node lacks the password that this user is to keep. */
-static bool
-lacks_new_password(struct rekey *rekey, const struct directive *line)
-{
-    struct buf password = {0};
-    char name[PATH_MAX], rule[PASSWORD_RULE_ROOM];
-
-    if (!drop_old_passwords(rekey, line) ||
-        !folder_read(&rekey->folder, file_of(bytes_str(line->first), "", name),
-                     &password))
-        return false;
-    password_rule(text_file_trim(buf_bytes(&password)), rule);
-    buf_deinit(&password);
-    for (size_t i = 0; i < value_count(rekey->users); i++) {
-        const char *user = value_at(rekey->users, i)->str;
-
-        if (user != NULL && strstr(user, rule) != NULL) return false;
+            is_found = user != NULL && strstr(user, kept->data + at) != NULL;
+        }
+        if (!is_found) return false;
     }
     return true;
 }
@@ -192,7 +62,7 @@ lacks_new_password(struct rekey *rekey, const struct directive *line)
 /* Add a line for each member that does not show that it has the ring file. The
  * login proves the CA and requirepass, and ACL LIST has the other passwords. */
 static void
-list_lagging_nodes(struct rekey *rekey, struct buf *out)
+list_lagging_nodes(const struct rekey *rekey, struct buf *out)
 {
     struct gather gather;
 
@@ -202,12 +72,10 @@ list_lagging_nodes(struct rekey *rekey, struct buf *out)
     for (uint32_t i = 0; i < gather.count; i++) {
         const struct gathered *node = &gather.nodes[i];
 
-        rekey->users = node->answer;
-        if (node->answer != NULL && edit_lines(rekey, lacks_new_password) > 0)
+        if (node->answer != NULL && !has_new_passwords(rekey, node->answer))
             buf_must_printf(out, "node %lld (%s) lacks a new password\n",
                             (long long)node->number, node->address);
     }
-    rekey->users = NULL;
     gather_deinit(&gather);
 }
 
@@ -215,7 +83,7 @@ list_lagging_nodes(struct rekey *rekey, struct buf *out)
 static int
 check_deployed(struct rekey *rekey)
 {
-    int code = ring_option_impose(rekey->ctl, rekey->path);
+    int code = ring_option_impose(rekey->ctl, rekey->edit.path);
     int64_t deadline_ms = wait_now_ms() + RELOAD_MS;
     struct buf lagging = {0};
 
@@ -230,29 +98,53 @@ check_deployed(struct rekey *rekey)
         code = ctl_fail(
             rekey->ctl, CTL_REFUSED,
             "cannot confirm that all nodes have %s, so nothing was changed.\n"
-            "First, for each host: " JOIN_AND_RELOAD "\n"
+            "First run 'kula-ctl deploy %s'.\n"
             "If a node is down or cannot be reached from here, add --force. A "
             "host that has missed the file may then need 'kula-ctl join "
             "--force'",
-            rekey->path, rekey->folder.path);
+            rekey->edit.path, rekey->edit.folder.path);
     }
     buf_deinit(&lagging);
     return code;
 }
 
+static bool
+drop_old(void *self, const struct directive *line, struct buf *out)
+{
+    return old_passwords_drop(self, line, out);
+}
+
+static void
+remove_old_password_files(const struct ring_edit *edit)
+{
+    struct bytes rest = ring_edit_text(edit);
+    struct directive line;
+    char name[PATH_MAX];
+
+    while (directive_next(&rest, &line)) {
+        if (directive_is_user(&line) && ring_edit_can_have_file(line.first))
+            (void)unlinkat(
+                edit->folder.fd,
+                ring_edit_file_of(bytes_str(line.first), FOLDER_OLD, name), 0);
+    }
+}
+
 static int
 finish(struct rekey *rekey)
 {
-    struct folder *folder = &rekey->folder;
+    struct ring_edit *edit = &rekey->edit;
+    struct folder *folder = &edit->folder;
     struct buf ca = {0};
     bool has_new_secret;
     int code;
 
-    if (edit_lines(rekey, has_lost_password) > 0)
+    if (rekey->old.unknown[0] != '\0')
         return ctl_fail(rekey->ctl, CTL_NO_FILE,
-                        "%s has a USER.password.old without its USER.password, "
-                        "which says what to keep. Put that file back",
-                        folder->path);
+                        "nothing changed: the user %s has several passwords, "
+                        "and %s does not record which are old. Put back "
+                        "ring.old or the new %s.password, or delete the old "
+                        "ones from the user's line",
+                        rekey->old.unknown, edit->path, rekey->old.unknown);
     if (!is_unfinished(rekey)) {
         buf_must_printf(&rekey->outcome.done, "%s holds nothing old.\n",
                         folder->path);
@@ -260,25 +152,24 @@ finish(struct rekey *rekey)
     }
     code = rekey->ctl->is_forced ? CTL_OK : check_deployed(rekey);
     if (code != CTL_OK) return code;
-    (void)edit_lines(rekey, drop_old_passwords);
-    authority_drop_previous(rekey->ring.authority);
-    authority_write(rekey->ring.authority, &rekey->text);
-    authority_write_public(rekey->ring.authority, &ca);
-    code = folder_stage(folder, RING_FILE, buf_bytes(&rekey->text));
+    (void)ring_edit_lines(edit, drop_old, &rekey->old);
+    authority_drop_previous(edit->ring.authority);
+    authority_write_public(edit->ring.authority, &ca);
+    code = folder_stage(folder, RING_FILE, ring_edit_end(edit));
     /* The first run may have been interrupted before it wrote this one. */
     if (code == CTL_OK) code = folder_stage(folder, CA_FILE, buf_bytes(&ca));
     if (code == CTL_OK) code = folder_commit(folder);
     buf_deinit(&ca);
     if (code != CTL_OK) return code;
-    (void)edit_lines(rekey, remove_old_password_file);
+    remove_old_password_files(edit);
     has_new_secret = unlinkat(folder->fd, CA_FILE FOLDER_OLD, 0) == 0;
     (void)unlinkat(folder->fd, RING_FILE FOLDER_OLD, 0);
     buf_must_printf(&rekey->outcome.done,
                     "Dropped everything old from %s. Old logins work until "
                     "the nodes reload.\n",
                     folder->path);
-    buf_must_printf(&rekey->outcome.steps,
-                    "For each host: " JOIN_AND_RELOAD "\n", folder->path);
+    buf_must_printf(&rekey->outcome.steps, "kula-ctl deploy %s\n",
+                    folder->path);
     if (has_new_secret)
         buf_must_printf(
             &rekey->outcome.steps,
@@ -290,15 +181,15 @@ finish(struct rekey *rekey)
 /* ---- the first run ---- */
 
 static bool
-add_password(struct rekey *rekey, const struct directive *line)
+add_password(struct rekey *rekey, const struct directive *line, struct buf *out)
 {
     char password[PASSWORD_ROOM];
 
     if (rekey->user != NULL && strcmp(rekey->user, line->first) != 0)
         return false;
     password_new(password);
-    if (can_have_file(line->first) &&
-        password_add(line->line, bytes_str(password), &rekey->text)) {
+    if (ring_edit_can_have_file(line->first) &&
+        old_passwords_add(line, bytes_str(password), out)) {
         buf_must_printf(&rekey->changed, "%s %s\n", line->first, password);
         return true;
     }
@@ -310,18 +201,19 @@ add_password(struct rekey *rekey, const struct directive *line)
 }
 
 static bool
-renew_secret(struct rekey *rekey, const struct directive *line)
+renew_secret(void *self, const struct directive *line, struct buf *out)
 {
+    struct rekey *rekey = self;
     bool is_all = rekey->user == NULL;
     bool is_admin = strcasecmp(line->name, "requirepass") == 0 &&
                     (is_all || strcmp(rekey->user, "default") == 0);
     char secret[PASSWORD_ROOM];
 
-    if (is_user(line)) return add_password(rekey, line);
+    if (directive_is_user(line)) return add_password(rekey, line, out);
     if (!is_admin && !(is_all && strcasecmp(line->name, "ring-secret") == 0))
         return false;
     password_new(secret);
-    buf_must_printf(&rekey->text, "%s %s", line->name, secret);
+    buf_must_printf(out, "%s %s\n", line->name, secret);
     rekey->has_admin_changed |= is_admin;
     return true;
 }
@@ -329,7 +221,7 @@ renew_secret(struct rekey *rekey, const struct directive *line)
 static int
 replace_authority(struct rekey *rekey)
 {
-    struct ring_copy *ring = &rekey->ring;
+    struct ring_copy *ring = &rekey->edit.ring;
     struct authority_plan plan = {.ring_name = ring->name,
                                   .previous = ring->authority};
     struct buf names = {0}, seeds = {0};
@@ -353,22 +245,17 @@ replace_authority(struct rekey *rekey)
     return CTL_OK;
 }
 
-/* The ring file goes first. If the rest is lost, --finish keeps the old
- * passwords, which are the ones that the clients have. */
+/* The passwords go first. Otherwise an interruption could lose them, and
+ * --finish would drop the only ones that are known. */
 static int
 write_files(struct rekey *rekey)
 {
-    struct folder *folder = &rekey->folder;
+    struct folder *folder = &rekey->edit.folder;
     struct bytes rest = buf_bytes(&rekey->changed);
     struct buf ca = {0};
-    int code;
+    int code = CTL_OK;
 
-    authority_write(rekey->ring.authority, &rekey->text);
-    authority_write_public(rekey->ring.authority, &ca);
-    code = folder_stage_with_old(folder, RING_FILE, buf_bytes(&rekey->text));
-    if (code == CTL_OK && rekey->user == NULL)
-        code = folder_stage_with_old(folder, CA_FILE, buf_bytes(&ca));
-    buf_deinit(&ca);
+    authority_write_public(rekey->edit.ring.authority, &ca);
     json_open(&rekey->outcome.json, "users", '[');
     while (code == CTL_OK && rest.size > 0) {
         struct bytes line = text_file_next_line(&rest);
@@ -377,10 +264,16 @@ write_files(struct rekey *rekey)
 
         json_bytes(&rekey->outcome.json, NULL, user);
         code = folder_stage_with_old(
-            folder, file_of(user, "", name),
-            bytes_of(line.data + user.size + 1, PASSWORD_ROOM));
+            folder, ring_edit_file_of(user, "", name),
+            bytes_of(line.data + user.size + 1, PASSWORD_ROOM - 1));
     }
     json_close(&rekey->outcome.json, ']');
+    if (code == CTL_OK)
+        code = folder_stage_with_old(folder, RING_FILE,
+                                     ring_edit_end(&rekey->edit));
+    if (code == CTL_OK && rekey->user == NULL)
+        code = folder_stage_with_old(folder, CA_FILE, buf_bytes(&ca));
+    buf_deinit(&ca);
     return code == CTL_OK ? folder_commit(folder) : code;
 }
 
@@ -392,7 +285,7 @@ warn_of_other_secrets(struct rekey *rekey)
         SETTING_TLS_KEY_FILE};
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        if (!settings_is_default(rekey->ring.settings, others[i]))
+        if (!settings_is_default(rekey->edit.ring.settings, others[i]))
             buf_must_printf(&rekey->outcome.warnings,
                             "rekey does not change %s. Replace it yourself.\n",
                             settings_name(others[i]));
@@ -402,7 +295,7 @@ warn_of_other_secrets(struct rekey *rekey)
 static void
 describe_all(struct rekey *rekey)
 {
-    const char *path = rekey->folder.path;
+    const char *path = rekey->edit.folder.path;
 
     buf_must_printf(&rekey->outcome.done,
                     "Wrote a new CA, ring secret and passwords to %s. The "
@@ -413,22 +306,20 @@ describe_all(struct rekey *rekey)
         &rekey->outcome.steps,
         "Firewall and remove any lost host. Until step 2, kula-ctl needs "
         "--ring %s/ring.old.\n"
-        "For each other host: " JOIN_AND_RELOAD "\n"
-        "Restart the nodes one at a time. That revokes the old ring secret.\n"
+        "kula-ctl deploy %s --restart\n"
         "Give the clients the new ca.crt and their passwords. Review ACL "
         "LIST.\n"
-        "Run 'kula-ctl rekey %s --finish', and repeat step 2.\n",
-        path, path, path);
+        "kula-ctl rekey %s --finish && kula-ctl deploy %s\n",
+        path, path, path, path);
 }
 
 static void
 describe_user(struct rekey *rekey)
 {
-    const char *path = rekey->folder.path;
+    const char *path = rekey->edit.folder.path;
     struct outcome *outcome = &rekey->outcome;
 
-    buf_must_printf(&outcome->steps, "For each host: " JOIN_AND_RELOAD "\n",
-                    path);
+    buf_must_printf(&outcome->steps, "kula-ctl deploy %s\n", path);
     if (rekey->has_admin_changed)
         buf_must_printf(&outcome->done,
                         "Wrote a new requirepass to %s/ring. The previous one "
@@ -442,14 +333,15 @@ describe_user(struct rekey *rekey)
         buf_must_printf(&outcome->steps,
                         "Give the new password to the clients.\n");
     }
-    buf_must_printf(&outcome->steps, "Run 'kula-ctl rekey %s --finish'%s.\n",
-                    path, rekey->changed.used > 0 ? ", and repeat step 1" : "");
+    buf_must_printf(&outcome->steps,
+                    "kula-ctl rekey %s --finish && kula-ctl deploy %s\n", path,
+                    path);
 }
 
 static int
 begin(struct rekey *rekey)
 {
-    const char *path = rekey->folder.path;
+    const char *path = rekey->edit.folder.path;
     int code = CTL_OK;
 
     if (is_unfinished(rekey))
@@ -458,7 +350,8 @@ begin(struct rekey *rekey)
                         "clients have its files, run 'kula-ctl rekey %s "
                         "--finish'",
                         path);
-    if (edit_lines(rekey, renew_secret) == 0 && rekey->user != NULL)
+    if (ring_edit_lines(&rekey->edit, renew_secret, rekey) == 0 &&
+        rekey->user != NULL)
         return ctl_fail(rekey->ctl, CTL_USAGE,
                         "%s/ring has no user '%s' with a password (the "
                         "administrator is 'default')",
@@ -473,50 +366,26 @@ begin(struct rekey *rekey)
     return code;
 }
 
-static int
-load(struct rekey *rekey, const char *folder)
-{
-    struct buf problems = {0};
-    char *path = rekey->path;
-    int code = folder_open(&rekey->folder, rekey->ctl, folder);
-    bool is_split;
-
-    (void)snprintf(path, sizeof(rekey->path), "%s/" RING_FILE, folder);
-    if (code == CTL_OK) code = ring_copy_read(&rekey->ring, rekey->ctl, path);
-    if (code != CTL_OK) return code;
-    is_split = ring_file_split(&rekey->parts, path,
-                               buf_bytes(&rekey->ring.text), &problems);
-    ASSERT(is_split);
-    json_text(&rekey->outcome.json, "ring", rekey->ring.name);
-    json_bool(&rekey->outcome.json, "finished", rekey->ctl->is_finishing);
-    return CTL_OK;
-}
-
 int
 rekey_run(struct ctl *ctl)
 {
     struct rekey rekey = {.ctl = ctl};
-    size_t size;
-    char *folder;
     int code;
 
     if (ctl->word_count < 1 || ctl->word_count > (ctl->is_finishing ? 1 : 2))
         return ctl_usage(ctl);
     if (ctl->word_count == 2) rekey.user = ctl->words[1];
-    size = strlen(ctl->words[0]);
-    while (size > 1 && ctl->words[0][size - 1] == '/')
-        size--;
-    folder = mem_must_text(ctl->words[0], size);
     outcome_init(&rekey.outcome, ctl);
-    code = load(&rekey, folder);
-    if (code == CTL_OK)
+    code = ring_edit_open(&rekey.edit, ctl, ctl->words[0]);
+    if (code == CTL_OK) {
+        json_text(&rekey.outcome.json, "ring", rekey.edit.ring.name);
+        json_bool(&rekey.outcome.json, "finished", ctl->is_finishing);
+        old_passwords_find(&rekey.old, &rekey.edit);
         code = ctl->is_finishing ? finish(&rekey) : begin(&rekey);
+    }
     code = outcome_finish(&rekey.outcome, ctl, code);
-    folder_close(&rekey.folder);
-    ring_copy_deinit(&rekey.ring);
-    ring_file_deinit(&rekey.parts);
-    buf_deinit(&rekey.text);
+    ring_edit_close(&rekey.edit);
+    old_passwords_deinit(&rekey.old);
     buf_deinit(&rekey.changed);
-    mem_free(folder);
     return code;
 }

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "config/line.h"
-#include "config/ring_file.h"
+#include "config/text_file.h"
 #include "system/server/ring_loader.h"
 #include "system/server/seeds.h"
 
@@ -49,24 +49,16 @@ ring_copy_refuse(const struct ctl *ctl, int code, const char *headline,
                     problems.data);
 }
 
-int
-ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
+static int
+load(struct ring_copy *ring, const struct ctl *ctl, const char *name)
 {
-    const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
     struct buf problems = {0};
     int code;
 
-    if (!read_text(path, &ring->text)) {
-        if (ctl == NULL) return CTL_NO_FILE;
-        if (errno == EISDIR)
-            return ctl_fail(ctl, CTL_NO_FILE,
-                            "%s is a folder; give the file 'ring' in it", name);
-        return ctl_fail(ctl, CTL_NO_FILE, "cannot read the ring file %s: %s",
-                        name, strerror(errno));
-    }
     ring->settings = settings_new();
     ring->authority = ring_loader_load(ring->settings, name,
                                        buf_bytes(&ring->text), &problems);
+    ring->file = ring_file_of(ring->settings);
     ring->name = settings_text(ring->settings, SETTING_RING_NAME);
     take_seeds(ring);
     if (ring->authority != NULL && ring->seed_count == 0)
@@ -77,6 +69,73 @@ ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
                                buf_bytes(&problems));
     buf_deinit(&problems);
     return code;
+}
+
+int
+ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
+{
+    const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
+
+    if (read_text(path, &ring->text)) return load(ring, ctl, name);
+    if (ctl == NULL) return CTL_NO_FILE;
+    if (errno == EISDIR)
+        return ctl_fail(ctl, CTL_NO_FILE,
+                        "%s is a folder; give the file 'ring' in it", name);
+    return ctl_fail(ctl, CTL_NO_FILE, "cannot read the ring file %s: %s", name,
+                    strerror(errno));
+}
+
+int
+ring_copy_parse(struct ring_copy *ring, const struct ctl *ctl, const char *name,
+                struct bytes text)
+{
+    buf_must_add(&ring->text, text.data, text.size);
+    return load(ring, ctl, name);
+}
+
+bool
+ring_copy_is_related(const struct ring_copy *a, const struct ring_copy *b)
+{
+    return authority_includes(a->authority, b->authority) ||
+           authority_includes(b->authority, a->authority);
+}
+
+int
+ring_copy_check_age(const struct ring_copy *ring, const struct ctl *ctl,
+                    const struct ring_copy *installed)
+{
+    struct buf why = {0};
+    int code;
+
+    if (ring->file->serial >= installed->file->serial ||
+        !ring_copy_is_related(ring, installed))
+        return CTL_OK;
+    ring_file_put_outdated(ring->file->serial, installed->file->serial, &why);
+    code = ctl_fail(ctl, CTL_REFUSED, "nothing changed: the ring file %.*s",
+                    (int)why.used, why.data);
+    buf_deinit(&why);
+    return code;
+}
+
+void
+ring_copy_warn(const struct ring_copy *ring, struct buf *warnings)
+{
+    struct bytes rest = buf_bytes(&ring->file->directives), words[3];
+    char *scratch = mem_must(rest.size + 1);
+
+    while (rest.size > 0) {
+        struct bytes line = ring_file_strip(text_file_next_line(&rest));
+
+        if (line_split(line, scratch, words, 3) == 3 &&
+            bytes_is_nocase(words[0], "user") &&
+            bytes_is_nocase(words[2], "on"))
+            buf_must_printf(warnings,
+                            "The user %.*s has no password and no rights. If "
+                            "comments were stripped, restore its line: a "
+                            "password's hash begins with '#'.\n",
+                            (int)words[1].size, words[1].data);
+    }
+    mem_free(scratch);
 }
 
 void

@@ -5,6 +5,7 @@
 #define CTL_SETUP_RING_COPY_H
 
 #include "cluster/member/member.h"
+#include "config/ring_file.h"
 #include "config/settings.h"
 #include "ctl/ctl.h"
 #include "system/os/net/authority.h"
@@ -15,10 +16,11 @@
 #define HOST_FILE "kula.conf"
 #define CA_FILE "ca.crt"
 
-/* All fields are owned. */
+/* It owns what its fields point to. */
 struct ring_copy {
     struct buf text;
     struct settings *settings;
+    const struct ring_file *file; /* part of `settings` */
     struct authority *authority;
     char *name;
     char seeds[MEMBER_SEEDS_MAX][MEMBER_ADDRESS_MAX + 1]; /* without ports */
@@ -30,7 +32,17 @@ struct ring_copy {
  * follows in any case. */
 int ring_copy_read(struct ring_copy *ring, const struct ctl *ctl,
                    const char *path);
+/* The same for a file's `text`, which is copied. */
+int ring_copy_parse(struct ring_copy *ring, const struct ctl *ctl,
+                    const char *name, struct bytes text);
 void ring_copy_deinit(struct ring_copy *ring);
+/* Return true if the files have a CA in common. */
+bool ring_copy_is_related(const struct ring_copy *a, const struct ring_copy *b);
+/* Refuse `ring` if it is an older file of the same ring as `installed`. */
+int ring_copy_check_age(const struct ring_copy *ring, const struct ctl *ctl,
+                        const struct ring_copy *installed);
+/* Append a line for each user that has neither a password nor rights. */
+void ring_copy_warn(const struct ring_copy *ring, struct buf *warnings);
 /* Report the lines of `problems` under a headline. Returns `code`. */
 int ring_copy_refuse(const struct ctl *ctl, int code, const char *headline,
                      struct bytes problems);

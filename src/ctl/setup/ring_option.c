@@ -28,8 +28,8 @@ needs_ring(const struct ctl *ctl)
 
     if (run == restore_run || run == import_run) return !ctl->is_dry_run;
     return run != init_run && run != join_run && run != rekey_run &&
-           run != log_run && run != demo_run && run != help_run &&
-           !ctl->is_relayed;
+           run != deploy_run && run != adduser_run && run != log_run &&
+           run != demo_run && run != help_run && !ctl->is_relayed;
 }
 
 static bool
@@ -89,6 +89,8 @@ take_login(struct ctl *ctl, const struct ring_copy *ring, const char *path)
         return;
     ctl->password = settings_text(ring->settings, SETTING_REQUIREPASS);
     ctl->ring_path = path;
+    ctl->is_password_for_tls =
+        settings_int(ring->settings, SETTING_TLS_PORT) != 0;
 }
 
 static void
@@ -196,6 +198,9 @@ take_file(struct ctl *ctl)
         if (is_local) {
             host_server_load(HOST_FOLDER "/" HOST_FILE, ring.settings);
             choose_bound_host(ctl, ring.settings);
+        } else {
+            ctl->ring_digest =
+                mem_must_text(ring.file->digest, strlen(ring.file->digest));
         }
         take_port(ctl, ring.settings);
         take_trust(ctl, &ring);

@@ -692,8 +692,8 @@ check_file_users(struct mistakes *all)
         add(all, FINDING_USERS_DIFFER,
             "These users are not as the ring file defines them: %.*s. A "
             "restore, an ACL command or another node's file has changed them, "
-            "and a reload does not undo that. To put a user's line in force, "
-            "run 'kula-ctl rekey FOLDER USER'.",
+            "and a reload does not undo that. If all nodes have the current "
+            "file, rotate those users' passwords to put their lines in force.",
             (int)min_u64(names.used, 300), names.data);
     buf_deinit(&names);
 }

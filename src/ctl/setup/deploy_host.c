@@ -1,0 +1,189 @@
+#include "ctl/setup/deploy_host.h"
+
+#include "base/ascii.h"
+#include "config/text_file.h"
+#include "ctl/setup/remote.h"
+
+#include <stdio.h>
+
+/* A login shell may print something of its own first. */
+#define OBJECT_START "{\"schema\":"
+#define FILE_START "== ring file =="
+#define WARNING "Warning: "
+
+enum { SCRIPT_ROOM = 1024, RELOAD_WAIT_S = 15 };
+
+void
+deploy_host_deinit(struct deploy_host *host)
+{
+    ring_copy_deinit(&host->installed);
+    json_decref(host->nodes);
+    buf_deinit(&host->error);
+}
+
+const char *
+deploy_host_field(const json_t *row, const char *name)
+{
+    const char *text = json_string_value(json_object_get(row, name));
+
+    return text != NULL ? text : "";
+}
+
+const json_t *
+deploy_host_self(const struct deploy_host *host)
+{
+    for (size_t i = 0; i < json_array_size(host->nodes); i++) {
+        const json_t *row = json_array_get(host->nodes, i);
+
+        if (json_is_true(json_object_get(row, "self"))) return row;
+    }
+    return NULL;
+}
+
+/* Return the output from `mark` on, or nothing. */
+static struct bytes
+find(const struct buf *out, const char *mark)
+{
+    const char *start = memmem(out->data, out->used, mark, strlen(mark));
+
+    if (start == NULL) return BYTES_LIT("");
+    return bytes_of(start, out->used - (size_t)(start - out->data));
+}
+
+static json_t *
+parse_nodes(const struct buf *out)
+{
+    struct bytes text = find(out, OBJECT_START);
+    json_t *object =
+        json_loadb(text.data, text.size, JSON_DISABLE_EOF_CHECK, NULL);
+    json_t *nodes = json_incref(json_object_get(object, "nodes"));
+
+    json_decref(object);
+    return nodes;
+}
+
+void
+deploy_host_inspect(struct deploy_host *host)
+{
+    const struct remote_call call = {
+        .destination = host->destination,
+        .script = "kula-ctl nodes --json 2>/dev/null || true; echo " FILE_START
+                  "; cat " HOST_FOLDER "/" RING_FILE};
+    struct buf out = {0};
+
+    if (remote_run(&call, &out, &host->error)) {
+        struct bytes text = find(&out, FILE_START);
+
+        (void)text_file_next_line(&text);
+        if (ring_copy_parse(&host->installed, NULL, "", text) == CTL_OK) {
+            host->nodes = parse_nodes(&out);
+        } else {
+            buf_must_printf(&host->error,
+                            "its ring file is damaged; replace it there with "
+                            "'kula-ctl join --force'");
+        }
+    }
+    buf_deinit(&out);
+}
+
+static void
+take_warnings(const struct deploy_host *host, struct bytes said,
+              struct buf *warnings)
+{
+    while (said.size > 0) {
+        struct bytes line = text_file_next_line(&said);
+        size_t skip = strlen(WARNING);
+
+        if (!ascii_starts_with(line, WARNING)) continue;
+        buf_must_printf(warnings, "%s: ", host->destination);
+        remote_put_text(bytes_of(line.data + skip, line.size - skip), warnings);
+        buf_must_add(warnings, "\n", 1);
+    }
+}
+
+/* A node of release 0.9 has no digest. There a login has to suffice. */
+static bool
+has_digest(const struct deploy_host *host, const char *wanted)
+{
+    const json_t *self = deploy_host_self(host);
+    const char *digest = deploy_host_field(self, "ring_file");
+
+    return self != NULL && (digest[0] == '\0' || strcmp(digest, wanted) == 0);
+}
+
+void
+deploy_host_install(struct deploy_host *host, const struct ring_copy *ring,
+                    struct buf *warnings)
+{
+    char script[SCRIPT_ROOM];
+    const struct remote_call call = {.destination = host->destination,
+                                     .script = script,
+                                     .input = buf_bytes(&ring->text)};
+    struct buf out = {0};
+
+    (void)snprintf(
+        script, sizeof(script),
+        "kula-ctl join; systemctl reload kula-server || { echo It has the "
+        "file, but its node does not run. >&2; exit 1; }; "
+        "end=$(($(date +%%s) + %d)); while test $(date +%%s) -lt $end; do "
+        "sleep 0.1; seen=$(kula-ctl nodes --json 2>/dev/null) || continue; "
+        "case $seen in *%s*) break;; *ring_file???[0-9a-f]*) ;; *) break;; "
+        "esac; done; printf %%s \"$seen\"",
+        (int)RELOAD_WAIT_S, ring->file->digest);
+    if (remote_run(&call, &out, &host->error)) {
+        json_decref(host->nodes);
+        host->nodes = parse_nodes(&out);
+        host->has_loaded = has_digest(host, ring->file->digest);
+        if (!host->has_loaded)
+            buf_must_printf(&host->error,
+                            "it has the file, but its node has not loaded it "
+                            "within %d s; 'journalctl -u kula-server' says why",
+                            (int)RELOAD_WAIT_S);
+    }
+    take_warnings(host, buf_bytes(&out), warnings);
+    buf_deinit(&out);
+}
+
+void
+deploy_host_restart(struct deploy_host *host, int64_t wait_s)
+{
+    char script[SCRIPT_ROOM];
+    const struct remote_call call = {.destination = host->destination,
+                                     .script = script,
+                                     .shows_errors = true};
+    struct buf out = {0};
+
+    /* Only the output of the step that fails is kept. */
+    (void)snprintf(
+        script, sizeof(script),
+        "fail() { printf \"%%s %%s\" \"$1\" \"$said\"; exit 1; }; "
+        "said=$(kula-ctl safe-to-stop --reserve --wait) || fail \"not "
+        "restarted:\"; "
+        "said=$(systemctl restart kula-server 2>&1) || fail \"the restart "
+        "failed:\"; "
+        "said=$(kula-ctl status --wait=%lld) || { said=$(echo \"$said\" | head "
+        "-n 1); fail \"restarted, but:\"; }",
+        (long long)wait_s);
+    host->is_restarted = remote_run(&call, &out, &host->error);
+    if (!host->is_restarted && out.used > 0) {
+        host->error.used = 0;
+        remote_put_text(buf_bytes(&out), &host->error);
+    }
+    buf_deinit(&out);
+}
+
+json_t *
+deploy_host_status(const struct deploy_host *host)
+{
+    const struct remote_call call = {.destination = host->destination,
+                                     .script = "kula-ctl status --json"};
+    struct buf out = {0}, error = {0};
+    json_t *nodes;
+
+    /* It lists the nodes even if the ring is not healthy. */
+    (void)remote_run(&call, &out, &error);
+    nodes = parse_nodes(&out);
+    buf_deinit(&out);
+    buf_deinit(&error);
+    return nodes;
+}

@@ -1,0 +1,169 @@
+#include "ctl/setup/old_passwords.h"
+
+#include "config/text_file.h"
+#include "ctl/setup/password.h"
+
+#define RECORD "kula-old-password"
+
+/* The hash has no '#', which would make it a comment within the comment. */
+static void
+put_records(const char *user, struct bytes rules, struct buf *out)
+{
+    for (size_t at = 0; at < rules.size; at += PASSWORD_RULE_ROOM)
+        buf_must_printf(out, "# " RECORD " %s %s\n", user, rules.data + at + 1);
+}
+
+bool
+old_passwords_add(const struct directive *user, struct bytes password,
+                  struct buf *out)
+{
+    struct buf rules = {0};
+    bool has_any;
+
+    password_list(user->line, &rules);
+    put_records(user->first, buf_bytes(&rules), out);
+    has_any = password_add(user->line, password, out);
+    if (has_any) buf_must_add(out, "\n", 1);
+    buf_deinit(&rules);
+    return has_any;
+}
+
+static bool
+is_recorded(struct bytes text, const char *user, const char *rule)
+{
+    struct directive line, record;
+    struct bytes value;
+
+    while (directive_next(&text, &line)) {
+        if (ring_file_is_note(line.line, RECORD, &value) &&
+            directive_next(&value, &record) && strcmp(record.name, user) == 0 &&
+            strcmp(record.first, rule + 1) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Append a user's passwords to `dropped` and `kept`, by the records in `text`.
+ * Append nothing unless both get one. */
+static void
+divide(struct bytes text, const struct directive *user, struct buf *dropped,
+       struct buf *kept)
+{
+    size_t dropped_size = dropped->used, kept_size = kept->used;
+    struct buf rules = {0};
+
+    if (directive_is_user(user)) password_list(user->line, &rules);
+    for (size_t at = 0; at < rules.used; at += PASSWORD_RULE_ROOM)
+        buf_must_add(is_recorded(text, user->first, rules.data + at) ? dropped
+                                                                     : kept,
+                     rules.data + at, PASSWORD_RULE_ROOM);
+    if (dropped->used == dropped_size || kept->used == kept_size) {
+        dropped->used = dropped_size;
+        kept->used = kept_size;
+    }
+    buf_deinit(&rules);
+}
+
+static bool
+is_in_password_file(const struct ring_edit *edit, const char *user,
+                    const char *rule)
+{
+    char name[PATH_MAX], found[PASSWORD_RULE_ROOM] = "";
+    struct buf text = {0};
+
+    if (folder_read(&edit->folder, ring_edit_file_of(bytes_str(user), "", name),
+                    &text))
+        password_rule(text_file_trim(buf_bytes(&text)), found);
+    buf_deinit(&text);
+    return strcmp(found, rule) == 0;
+}
+
+/* Write the records that release 0.9 did not. `before` is its ring.old. */
+static void
+infer(struct old_passwords *old, const struct ring_edit *edit,
+      const struct directive *user, struct bytes before)
+{
+    struct buf rules = {0}, former = {0};
+    struct directive line;
+
+    password_list(user->line, &rules);
+    if (directive_find_user(before, user->first, &line))
+        password_list(line.line, &former);
+    if (rules.used > PASSWORD_RULE_ROOM) {
+        struct bytes others =
+            bytes_of(rules.data, rules.used - PASSWORD_RULE_ROOM);
+        const char *last = rules.data + others.size;
+
+        if (former.used > 0 ? !password_is_listed(buf_bytes(&former), last)
+                            : is_in_password_file(edit, user->first, last)) {
+            put_records(user->first, others, &old->records);
+        } else if (former.used == 0) {
+            memcpy(old->unknown, user->first, sizeof(old->unknown));
+        }
+    }
+    buf_deinit(&rules);
+    buf_deinit(&former);
+}
+
+/* Return true if the records name a password that can be dropped. */
+static bool
+list_kept(struct old_passwords *old, const struct ring_edit *edit)
+{
+    struct bytes rest = ring_edit_text(edit);
+    struct buf dropped = {0};
+    struct directive line;
+
+    while (directive_next(&rest, &line))
+        divide(buf_bytes(&old->records), &line, &dropped, &old->kept);
+    buf_deinit(&dropped);
+    return old->kept.used > 0;
+}
+
+void
+old_passwords_find(struct old_passwords *old, const struct ring_edit *edit)
+{
+    struct bytes rest = ring_edit_text(edit), value;
+    struct buf before = {0};
+    struct directive line;
+
+    while (directive_next(&rest, &line)) {
+        if (ring_file_is_note(line.line, RECORD, &value))
+            buf_must_printf(&old->records, "%.*s\n", (int)line.line.size,
+                            line.line.data);
+    }
+    if (list_kept(old, edit)) return;
+    (void)folder_read(&edit->folder, RING_FILE FOLDER_OLD, &before);
+    for (rest = ring_edit_text(edit); directive_next(&rest, &line);) {
+        if (directive_is_user(&line) && ring_edit_can_have_file(line.first))
+            infer(old, edit, &line, buf_bytes(&before));
+    }
+    (void)list_kept(old, edit);
+    buf_deinit(&before);
+}
+
+void
+old_passwords_deinit(struct old_passwords *old)
+{
+    buf_deinit(&old->records);
+    buf_deinit(&old->kept);
+}
+
+bool
+old_passwords_drop(const struct old_passwords *old,
+                   const struct directive *line, struct buf *out)
+{
+    struct buf dropped = {0}, kept = {0};
+    struct bytes value;
+    bool has_old;
+
+    if (ring_file_is_note(line->line, RECORD, &value)) return true;
+    divide(buf_bytes(&old->records), line, &dropped, &kept);
+    has_old = dropped.used > 0;
+    if (has_old) {
+        password_drop(line->line, buf_bytes(&dropped), out);
+        buf_must_add(out, "\n", 1);
+    }
+    buf_deinit(&dropped);
+    buf_deinit(&kept);
+    return has_old;
+}

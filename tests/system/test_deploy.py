@@ -1,0 +1,189 @@
+"""kula-ctl deploy, on hosts with a real sshd."""
+
+import json
+import re
+import shutil
+
+import pytest
+import redis
+
+from harness import CTL, run
+from releases import LATEST, old_server
+from ssh_hosts import ssh_hosts
+from test_rekey import Load, is_at_a_restart
+
+DEPLOY = "kula-ctl deploy shop --yes"
+
+
+@pytest.fixture(autouse=True)
+def no_system_cas(monkeypatch):
+    """redis-py would parse them all for each connection."""
+    monkeypatch.setenv("SSL_CERT_FILE", "/dev/null")
+
+
+class Client(Load):
+    """A Sentinel client that keeps the CA and password that it began with."""
+
+    def __init__(self, hosts, user):
+        self.hosts = hosts
+        ca = hosts.root / f"{id(self)}.crt"
+        shutil.copy(hosts.home / "ca.crt", ca)
+        super().__init__(hosts, ca, hosts.password(user), user)
+
+    def run(self):
+        self.hosts.enter_network()
+        super().run()
+
+    def __enter__(self):
+        super().__enter__().advance()
+        return self
+
+
+def add_a_user(hosts):
+    with Client(hosts, "app") as client:
+        said = hosts.sh(f"kula-ctl adduser shop billing; {DEPLOY}")
+        client.advance()
+    assert "\n    adds user billing\n" in said and "changes" not in said
+    assert hosts.logins("billing", hosts.password("billing")) == 3
+    assert client.errors == []
+
+
+def rotate_a_password(hosts):
+    revoked = hosts.password("app")
+    with Client(hosts, "app") as old:
+        hosts.sh(f"kula-ctl rekey shop app; {DEPLOY}")
+        old.advance()
+    with Client(hosts, "app") as new:
+        hosts.sh(f"kula-ctl rekey shop --finish; {DEPLOY}")
+        new.advance()
+    assert old.errors + new.errors == []
+    assert hosts.logins("app", revoked) == 0
+
+
+def is_still_loading(hosts, host, began, _, error):
+    """systemctl can return before the node has found its peers. It must have
+    done so before the next restart."""
+    starts = {file.parent.name: float(file.read_text().split()[0])
+              for file in hosts.root.glob("*/restarts")}
+    return isinstance(error, redis.BusyLoadingError) and starts[host] == max(
+        (start for start in starts.values() if start <= began), default=None)
+
+
+def restart_under_load(hosts, commands):
+    for host in hosts.addresses:
+        (hosts.root / host / "restarts").unlink(missing_ok=True)
+    with Client(hosts, "app") as client:
+        said = hosts.sh(commands)
+        client.advance()
+    print(f"{client.count} requests, {len(client.errors)} errors at restarts")
+    assert hosts.restarts() == [1, 1, 1]
+    assert [each for each in client.errors
+            if not is_at_a_restart(hosts, *each)
+            and not is_still_loading(hosts, *each)] == []
+    return said
+
+
+def rekey(hosts):
+    revoked = hosts.password("billing")
+    shutil.copytree(hosts.home, hosts.root / "stolen")
+    said = restart_under_load(hosts, f"kula-ctl rekey shop; {DEPLOY} --restart")
+    assert "changes the CA" in said and "changes requirepass" in said
+    assert not re.search("[0-9a-f]{32}", said)
+    with Client(hosts, "billing") as new:
+        hosts.sh(f"kula-ctl rekey shop --finish; {DEPLOY}")
+        new.advance()
+    assert new.errors == []
+    assert hosts.logins("billing", revoked) == 0
+    hosts.sh("kula-ctl --ring stolen/ring status", 3)
+    status = hosts.sh("kula-ctl --ring shop/ring status --wait")
+    assert "HEALTHY: ring shop, 3" in status and "Warning" not in status
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("user", ["root", "ops"])
+def test_adds_a_user_rotates_a_password_and_rekeys(tmp_path, user):
+    with ssh_hosts(tmp_path) as hosts:
+        hosts.start_ring()
+        if user != "root":
+            hosts.env["KULA_SSH"] = f"ssh -l {user}"
+        for task in add_a_user, rotate_a_password, rekey:
+            task(hosts)
+
+
+@pytest.mark.full
+def test_upgrades_a_ring_of_the_previous_release(tmp_path):
+    with ssh_hosts(tmp_path, old_programs=old_server(LATEST).parent) as hosts:
+        hosts.sh("ln -sfn old /run/release")
+        hosts.start_ring()
+        revoked = hosts.password("backup")
+        # The admin host may get the new release first.
+        hosts.sh("kula-ctl rekey shop backup; "
+                 "/run/new/kula-ctl deploy shop --yes")
+        hosts.sh("ln -sfn new /run/release")
+        restart_under_load(hosts, f"{DEPLOY} --restart")
+        hosts.sh("kula-ctl --ring shop/ring upgrade finalize --yes")
+        hosts.sh(f"kula-ctl rekey shop --finish; {DEPLOY}")
+        assert hosts.logins("backup", revoked) == 0
+        for task in add_a_user, rotate_a_password, rekey:
+            task(hosts)
+
+
+@pytest.mark.full
+def test_a_host_that_is_cut_off_gets_no_secret_unless_named(tmp_path):
+    """It is the first seed, and believes that the others are down."""
+    with ssh_hosts(tmp_path) as hosts:
+        stolen, *others = hosts.addresses
+        hosts.start_ring()
+        for host in others:
+            hosts.sh(f"ip -n {stolen} route add blackhole {host}")
+        hosts.await_down(stolen)
+        hosts.sh("kula-ctl rekey shop")
+        said = hosts.sh(f"{DEPLOY} --restart", 5)
+        assert f"{stolen}: skipped" in said and "nothing was restarted" in said
+        assert hosts.have_file() == others and hosts.restarts() == [0, 0, 0]
+
+        for host in others:
+            hosts.sh(f"ip -n {stolen} route del blackhole {host}")
+        hosts.sh(f"{DEPLOY} ops@{stolen} || kula-ctl --ring shop/ring status "
+                 "--wait")
+        assert hosts.have_file() == hosts.addresses
+        hosts.sh(f"{DEPLOY} --restart")
+
+
+@pytest.mark.full
+def test_failures_are_named_and_a_repetition_completes(tmp_path):
+    with ssh_hosts(tmp_path) as hosts:
+        hosts.start_ring()
+        hosts.sh("cp -a shop older; kula-ctl adduser shop billing")
+        assert "confirm with --yes" in hosts.sh("kula-ctl deploy shop", 2)
+        assert "adds user billing" in hosts.sh("kula-ctl deploy shop --dry-run")
+        assert "cannot give sudo a password" in hosts.sh(
+            f"KULA_SSH='ssh -l guest' {DEPLOY}", 3)
+        assert hosts.have_file() == []
+
+        hosts.sh("ip route add unreachable 10.0.0.3")
+        told = json.loads(hosts.sh(f"{DEPLOY} --restart --json 2>/dev/null", 5))
+        assert not told["ok"] and "(10.0.0.3)" in told["error"]
+        assert {host["destination"]: (host["changes"], "error" in host)
+                for host in told["hosts"]} == {
+            "10.0.0.1": (["adds user billing"], False),
+            "10.0.0.2": (["adds user billing"], False), "10.0.0.3": ([], True)}
+        hosts.sh("ip route del unreachable 10.0.0.3")
+        assert "is older" in hosts.sh("kula-ctl deploy older --yes", 8)
+        # The members decide the outcome, not the names.
+        assert "(10.0.0.3)" in hosts.sh(f"{DEPLOY} 10.0.0.1", 5)
+        hosts.sh(f"{DEPLOY} third")
+        assert hosts.have_file() == hosts.addresses
+
+        hosts.sh("echo ring-name other >>/etc/netns/10.0.0.2/kula/kula.conf")
+        said = hosts.sh(f"{DEPLOY} --restart", 1)
+        assert "NOT SAFE" in said and "stopped at 10.0.0.2" in said
+        assert hosts.restarts() == [1, 0, 0]
+
+
+def test_a_destination_cannot_be_an_option_or_a_command(tmp_path):
+    run(CTL, "init", "shop", "127.0.0.1", cwd=tmp_path, check=True)
+    for word in "-oProxyCommand=x", "a;b", "a b", "$(a)", "":
+        done = run(CTL, "deploy", "shop", "--", word, cwd=tmp_path,
+                   env={"KULA_SSH": "false"})
+        assert done.returncode == 2 and "no destination" in done.stderr

@@ -60,10 +60,11 @@ read_file(const char *path, struct buf *text)
 
 static settings_include include_files;
 
-/* Return a copy of `name` that starts at `directory`, which may be NULL. */
+/* Return a copy of `name` that starts at the directory of a reload, if any. */
 static char *
-locate(const char *directory, struct bytes name, bool is_pattern)
+locate(const struct config_reread *reread, struct bytes name, bool is_pattern)
 {
+    const char *directory = reread != NULL ? reread->directory : NULL;
     struct buf path = {0};
 
     if (directory != NULL && name.size > 0 && name.data[0] != '/') {
@@ -90,7 +91,7 @@ can_read_twice(const char *path)
 
 static uint32_t
 load(struct settings *settings, const char *path, uint32_t depth,
-     char *directory, struct buf *problems)
+     struct config_reread *reread, struct buf *problems)
 {
     bool is_stdin = depth == 0 && strcmp(path, "-") == 0;
     const char *name = is_stdin ? "stdin" : path;
@@ -98,8 +99,10 @@ load(struct settings *settings, const char *path, uint32_t depth,
     uint32_t count = 1;
     int err;
 
-    if (directory != NULL && !can_read_twice(path)) {
-        buf_must_printf(problems, "%s" CONFIG_FILE_IS_PIPE, name);
+    if (reread != NULL && !can_read_twice(path)) {
+        reread->has_met_pipe = true;
+        reread->is_pipe_first |= problems->used == 0;
+        buf_must_printf(problems, "%s: not a regular file\n", name);
         return 1;
     }
     err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);
@@ -111,7 +114,7 @@ load(struct settings *settings, const char *path, uint32_t depth,
         authority_free(authority);
     } else if (err == ERR_OK) {
         count = settings_load(settings, name, buf_bytes(&text), depth,
-                              include_files, directory, problems);
+                              include_files, reread, problems);
     } else {
         buf_must_printf(problems, "%s: can't be read: %s\n", name,
                         strerror(errno));
@@ -149,14 +152,15 @@ include_files(void *context, struct bytes pattern, struct settings *settings,
 
 static uint32_t
 load_arguments(struct settings *settings, const char *const *args,
-               uint32_t count, char *directory, struct buf *problems)
+               uint32_t count, struct config_reread *reread,
+               struct buf *problems)
 {
     struct buf lines = {0};
     uint32_t found = 1;
 
     if (settings_from_arguments(args, count, &lines) == ERR_OK) {
         found = settings_load(settings, "command line", buf_bytes(&lines), 0,
-                              include_files, directory, problems);
+                              include_files, reread, problems);
     } else {
         buf_must_printf(problems,
                         "command line: '%s': a directive begins with --\n",
@@ -191,23 +195,23 @@ is_mistaken(const char *name, const char *path, struct buf *problems)
 
 uint32_t
 config_file_load_all(struct settings *settings, const struct options *options,
-                     char *directory, struct buf *problems)
+                     struct config_reread *reread, struct buf *problems)
 {
     uint32_t count = 0, i;
 
     for (i = 0; i < options->file_count; i++) {
         const char *name = options->files[i];
-        char *path = locate(strcmp(name, "-") != 0 ? directory : NULL,
+        char *path = locate(strcmp(name, "-") != 0 ? reread : NULL,
                             bytes_str(name), false);
         bool is_file = !is_mistaken(name, path, problems);
 
-        count += is_file ? load(settings, path, 0, directory, problems) : 1;
+        count += is_file ? load(settings, path, 0, reread, problems) : 1;
         mem_free(path);
         if (!is_file) break;
     }
     if (options->directive_count > 0) {
         count += load_arguments(settings, options->directives,
-                                options->directive_count, directory, problems);
+                                options->directive_count, reread, problems);
     }
     return count;
 }

@@ -12,17 +12,21 @@
 
 enum { CONFIG_FILE_BYTES_MAX = 16 * 1024 * 1024 };
 
-/* The problem with a pipe or standard input in a reload. */
-#define CONFIG_FILE_IS_PIPE ": not a regular file\n"
+/* A reload reads only regular files, because a pipe could block. */
+struct config_reread {
+    const char *directory; /* where the process started */
+    bool has_met_pipe;     /* a problem is a pipe or standard input */
+    bool is_pipe_first;    /* the first problem is */
+};
 
 /*
  * Load the files of the command line, with all they include, and then its
  * directives. Return the number of problems; each is a line in `problems`.
- * `directory` is NULL at startup. For a reload it is where the process started,
- * and only regular files are read, because a pipe could block.
+ * `reread` is NULL at startup.
  */
 uint32_t config_file_load_all(struct settings *settings,
-                              const struct options *options, char *directory,
+                              const struct options *options,
+                              struct config_reread *reread,
                               struct buf *problems);
 /*
  * CONFIG REWRITE: replaces the file as a whole, or leaves it as it is. The

@@ -138,47 +138,39 @@ finish(struct edits *edits, enum setting id)
     log_line(LOG_LEVEL_NOTICE, "reload: changed %s", settings_name(id));
 }
 
-/* Run CONFIG SET with the pairs from args[2] on. Return NULL, or the error,
- * which the caller frees. */
-static char *
-run_config_set(struct node *node, struct bytes *args, uint32_t count)
+/* Run CONFIG SET with the pairs from args[2] on. After false, the caller frees
+ * the failure's text. */
+static bool
+run_config_set(struct node *node, struct bytes *args, uint32_t count,
+               struct config_failure *failure)
 {
-    struct reply reply;
-    char *error = NULL;
-
     args[0] = BYTES_LIT("config");
     args[1] = BYTES_LIT("set");
-    reply_init(&reply);
-    if (count > 2 &&
-        !own_call_run(node_worker(node, 0), NULL, args, count, &reply)) {
-        ASSERT(reply.out.used >= 3);
-        error = mem_must_text(reply.out.data + 1, reply.out.used - 3);
-    }
-    reply_deinit(&reply);
-    return error;
+    return count == 2 ||
+           own_call_config_set(node_worker(node, 0), args, count, failure);
 }
 
 typedef bool setting_test(enum setting id);
 
 /* One command sets them all, because some are valid or safe only together.
  * Return as run_config_set() does. */
-static char *
-set_together(struct edits *edits, setting_test *test)
+static bool
+set_together(struct edits *edits, setting_test *test,
+             struct config_failure *failure)
 {
     struct bytes args[2 + 2 * SETTING_COUNT];
     uint32_t count = 2;
-    char *error;
 
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         if (!edits->list[id].is_due || !test(id)) continue;
         args[count++] = bytes_str(settings_name(id));
         args[count++] = buf_bytes(&edits->list[id].value);
     }
-    error = run_config_set(edits->node, args, count);
-    for (enum setting id = 0; error == NULL && id < SETTING_COUNT; id++) {
+    if (!run_config_set(edits->node, args, count, failure)) return false;
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
         if (edits->list[id].is_due && test(id)) finish(edits, id);
     }
-    return error;
+    return true;
 }
 
 static bool
@@ -192,33 +184,31 @@ edits_apply_tls(struct edits *edits, struct buf *problems)
 {
     struct settings *running = node_shared(edits->node)->settings;
     struct settings *before = settings_new();
-    char *error;
+    struct config_failure failure;
+    bool is_ok;
 
     /* The ring file's CA may be what makes the new settings valid. */
     ring_file_adopt(before, running);
     ring_file_adopt(running, edits->files);
-    error = set_together(edits, is_live_tls);
-    if (error != NULL) ring_file_adopt(running, before);
+    is_ok = set_together(edits, is_live_tls, &failure);
+    if (!is_ok) ring_file_adopt(running, before);
     settings_free(before);
-    if (error == NULL) return true;
+    if (is_ok) return true;
     buf_must_printf(problems, "the TLS settings or their files are unusable; "
                               "the log says why\n");
-    mem_free(error);
+    buf_deinit(&failure.why);
     return false;
 }
 
 static void
-refuse(struct file_lines *lines, enum setting id, const char *error)
+refuse(struct file_lines *lines, enum setting id, struct bytes why)
 {
-    const char *dash = strstr(error, "') - ");
-    const char *why = dash != NULL ? dash + strlen("') - ") : error;
-    size_t size = strlen(why);
+    bool has_stop = why.size > 0 && why.data[why.size - 1] == '.';
 
     mem_free(lines->refusals[id]);
-    lines->refusals[id] =
-        mem_must_text(why, size - (size > 0 && why[size - 1] == '.'));
-    log_line(LOG_LEVEL_WARNING, "reload: cannot apply %s: %s",
-             settings_name(id), why);
+    lines->refusals[id] = mem_must_text(why.data, why.size - has_stop);
+    log_line(LOG_LEVEL_WARNING, "reload: cannot apply %s: %.*s",
+             settings_name(id), (int)why.size, why.data);
 }
 
 static bool
@@ -227,24 +217,14 @@ is_ordinary(enum setting id)
     return settings_moment(id) == MOMENT_LIVE && id != SETTING_PINNED_DATABASES;
 }
 
-/* Return the directive that an error of CONFIG SET names, or -1. */
-static int
-find_blamed(const char *error)
-{
-    const char *name = strchr(error, '\'');
-
-    if (name == NULL) return -1;
-    return settings_find(bytes_of(name + 1, strcspn(name + 1, "'")));
-}
-
 /* Leave out each directive that the node refuses, and try the others again. */
 static void
 set_ordinary(struct edits *edits)
 {
-    char *error;
+    struct config_failure failure;
 
-    while ((error = set_together(edits, is_ordinary)) != NULL) {
-        int blamed = find_blamed(error);
+    while (!set_together(edits, is_ordinary, &failure)) {
+        int blamed = failure.id;
         bool is_known = blamed >= 0 && edits->list[blamed].is_due;
 
         for (enum setting id = 0; id < SETTING_COUNT; id++) {
@@ -253,9 +233,9 @@ set_ordinary(struct edits *edits)
                 continue;
             edits->list[id].is_due = false;
             edits->list[id].state = LINE_REFUSED;
-            refuse(edits->lines, id, error);
+            refuse(edits->lines, id, buf_bytes(&failure.why));
         }
-        mem_free(error);
+        buf_deinit(&failure.why);
     }
 }
 
@@ -269,11 +249,11 @@ is_pinning(enum setting id)
 static void
 set_pinned(struct edits *edits)
 {
-    char *error = set_together(edits, is_pinning);
+    struct config_failure failure;
 
-    if (error != NULL)
-        edits->list[SETTING_PINNED_DATABASES].state = LINE_DEFERRED;
-    mem_free(error);
+    if (set_together(edits, is_pinning, &failure)) return;
+    edits->list[SETTING_PINNED_DATABASES].state = LINE_DEFERRED;
+    buf_deinit(&failure.why);
 }
 
 /* These are the directives that CONFIG SET refuses, such as eviction rules. */
@@ -446,18 +426,18 @@ apply_released(struct file_lines *lines, struct node *node, enum setting id)
     struct bytes args[4] = {[2] = bytes_str(settings_name(id)),
                             [3] = buf_bytes(&lines->values[id].text)};
     enum override overrides[SETTING_COUNT];
-    char *error;
+    struct config_failure failure;
 
     overrides_find(node, overrides);
     if (overrides[id] == OVERRIDE_ACTIVE) return;
-    error = run_config_set(node, args, ARRAY_LEN(args));
-    lines->states[id] = error == NULL ? LINE_APPLIED : LINE_REFUSED;
-    if (error != NULL) {
-        refuse(lines, id, error);
-    } else {
+    if (run_config_set(node, args, ARRAY_LEN(args), &failure)) {
+        lines->states[id] = LINE_APPLIED;
         edits_record_event(node, "applied a held line", args[2]);
+        return;
     }
-    mem_free(error);
+    lines->states[id] = LINE_REFUSED;
+    refuse(lines, id, buf_bytes(&failure.why));
+    buf_deinit(&failure.why);
 }
 
 void

@@ -47,12 +47,13 @@ reload_deinit(struct reload *reload)
 
 /* Return NULL if there are problems. */
 static struct settings *
-read_again(const struct reload *reload, struct buf *problems)
+read_again(const struct reload *reload, struct config_reread *reread,
+           struct buf *problems)
 {
     struct settings *settings = settings_new();
 
-    if (config_file_load_all(settings, reload->options, reload->directory,
-                             problems) > 0) {
+    *reread = (struct config_reread){.directory = reload->directory};
+    if (config_file_load_all(settings, reload->options, reread, problems) > 0) {
         settings_free(settings);
         return NULL;
     }
@@ -64,10 +65,11 @@ void
 reload_note_rewrite(struct reload *reload)
 {
     struct buf problems = {0};
+    struct config_reread reread;
     struct settings *settings;
 
     lock_take(&reload->lines.lock);
-    settings = read_again(reload, &problems);
+    settings = read_again(reload, &reread, &problems);
     if (settings != NULL)
         edits_note_rewrite(&reload->lines, settings, reload->running);
     lock_drop(&reload->lines.lock);
@@ -149,7 +151,8 @@ reload_poll_secret(struct reload *reload, int64_t now_ms)
 
 /* A node that read a pipe has no file to correct, so it gets no warning. */
 static void
-reject(struct reload *reload, struct node *node, struct buf *problems)
+reject(struct reload *reload, struct node *node, bool is_pipe,
+       struct buf *problems)
 {
     const char *line, *known = reload->lines.rejection;
     char *rest;
@@ -159,8 +162,7 @@ reject(struct reload *reload, struct node *node, struct buf *problems)
     while ((line = strtok_r(rest, "\n", &rest)) != NULL)
         log_line(LOG_LEVEL_WARNING, "reload: %s", line);
     line = problems->data; /* now only the first */
-    if (strstr(line, CONFIG_FILE_IS_PIPE) == NULL &&
-        (known == NULL || strcmp(known, line) != 0)) {
+    if (!is_pipe && (known == NULL || strcmp(known, line) != 0)) {
         file_lines_set_text(&reload->lines.rejection, line);
         edits_record_event(node, "rejected its files", bytes_str(line));
     }
@@ -221,17 +223,18 @@ void
 reload_apply(struct reload *reload, struct node *node)
 {
     struct buf problems = {0};
+    struct config_reread reread;
     struct settings *settings;
 
     lock_take(&reload->lines.lock);
-    settings = read_again(reload, &problems);
+    settings = read_again(reload, &reread, &problems);
     if (settings != NULL && apply_all(reload, settings, node, &problems)) {
         file_lines_set_text(&reload->lines.rejection, NULL);
         overrides_report(node, reload->lines.values,
                          &(struct diagnosis_sink){log_finding, NULL});
         log_line(LOG_LEVEL_NOTICE, "configuration reloaded");
     } else {
-        reject(reload, node, &problems);
+        reject(reload, node, reread.is_pipe_first, &problems);
     }
     lock_drop(&reload->lines.lock);
     settings_free(settings);
@@ -332,14 +335,14 @@ check_admission(const struct reload *reload, const struct settings *settings,
 void
 reload_check_restart(struct reload *reload, struct buf *problems)
 {
-    struct settings *settings = read_again(reload, problems);
+    struct config_reread reread;
+    struct settings *settings = read_again(reload, &reread, problems);
 
     if (settings != NULL) {
         anchor_directory(reload, settings);
         if (preflight_restart(settings, problems) == 0)
             check_admission(reload, settings, problems);
-    } else if (memmem(problems->data, problems->used, CONFIG_FILE_IS_PIPE,
-                      strlen(CONFIG_FILE_IS_PIPE)) != NULL) {
+    } else if (reread.has_met_pipe) {
         problems->used = 0; /* the next start gets a new pipe */
     }
     settings_free(settings);

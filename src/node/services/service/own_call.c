@@ -3,9 +3,10 @@
 #include "node/services/service/api.h"
 #include "redis/command/gates.h"
 
-bool
-own_call_run(struct worker *worker, struct client *client,
-             const struct bytes *args, uint32_t count, struct reply *reply)
+/* With a `failure`, the command is CONFIG SET. */
+static bool
+run(struct worker *worker, struct client *client, const struct bytes *args,
+    uint32_t count, struct reply *reply, struct config_failure *failure)
 {
     struct cmd_env *env = worker_env(worker);
     struct client server = {0};
@@ -25,9 +26,36 @@ own_call_run(struct worker *worker, struct client *client,
     if (!(call.spec->flags & CMD_LOADING) &&
         atomic_load(&env->shared->is_loading)) {
         reply_error(reply, "LOADING this node is still starting");
+    } else if (failure != NULL) {
+        config_cmd_set(&call, failure);
     } else if (client == NULL || gates_pass(&call)) {
         call.spec->run(&call);
     }
     client_deinit(&server);
     return reply->errors == 0;
+}
+
+bool
+own_call_run(struct worker *worker, struct client *client,
+             const struct bytes *args, uint32_t count, struct reply *reply)
+{
+    return run(worker, client, args, count, reply, NULL);
+}
+
+bool
+own_call_config_set(struct worker *worker, const struct bytes *args,
+                    uint32_t count, struct config_failure *failure)
+{
+    struct reply reply;
+    bool is_ok;
+
+    *failure = (struct config_failure){.id = -1};
+    reply_init(&reply);
+    is_ok = run(worker, NULL, args, count, &reply, failure);
+    if (!is_ok && failure->id < 0) {
+        ASSERT(reply.out.used >= 3);
+        buf_must_add(&failure->why, reply.out.data + 1, reply.out.used - 3);
+    }
+    reply_deinit(&reply);
+    return is_ok;
 }

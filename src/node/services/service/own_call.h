@@ -8,6 +8,7 @@
 #define NODE_SERVICES_SERVICE_OWN_CALL_H
 
 #include "node/services/service/host.h"
+#include "redis/command/server/config_cmd.h"
 
 /*
  * Append the reply, and return false if it is an error. With a client, the
@@ -17,5 +18,9 @@
 bool own_call_run(struct worker *worker, struct client *client,
                   const struct bytes *args, uint32_t count,
                   struct reply *reply);
+/* Run CONFIG SET likewise, without a client. After false, `failure` says why.
+ */
+bool own_call_config_set(struct worker *worker, const struct bytes *args,
+                         uint32_t count, struct config_failure *failure);
 
 #endif

@@ -2,7 +2,7 @@
  * CONFIG. What a directive may hold and how it is shown is config/'s; here is
  * the command: patterns, several directives at once, and all or nothing.
  */
-#include "redis/command/server/admin.h"
+#include "redis/command/server/config_cmd.h"
 
 #include "base/err.h"
 #include "base/glob.h"
@@ -10,6 +10,7 @@
 #include "config/min_replicas.h"
 #include "redis/command/acl/changes.h"
 #include "redis/command/acl/sentinel_password.h"
+#include "redis/command/server/admin.h"
 
 enum {
     GET_MAX = 512, /* names and patterns in one CONFIG GET: each is compared
@@ -145,8 +146,11 @@ admin_config_get(struct cmd_call *call)
 }
 
 static void
-set_failed(struct cmd_call *call, const char *name, const char *why)
+set_failed(struct cmd_call *call, struct config_failure *failure,
+           enum setting id, const char *name, const char *why)
 {
+    failure->id = (int)id;
+    buf_must_printf(&failure->why, "%s", why);
     reply_errorf(call->reply,
                  "ERR CONFIG SET failed (possibly related to argument '%s') - "
                  "%s",
@@ -191,7 +195,8 @@ why_not(const struct cmd_call *call, uint32_t at, enum setting id,
 /* Finds the directives of all pairs; an error reply and false if one is
  * unknown, can't be changed now, or comes twice. */
 static bool
-find_changes(struct cmd_call *call, enum setting ids[SET_MAX], uint32_t *count)
+find_changes(struct cmd_call *call, enum setting ids[SET_MAX], uint32_t *count,
+             struct config_failure *failure)
 {
     const char *why;
     uint32_t at;
@@ -208,7 +213,8 @@ find_changes(struct cmd_call *call, enum setting ids[SET_MAX], uint32_t *count)
         }
         why = why_not(call, at, (enum setting)id, ids, *count);
         if (why != NULL) {
-            set_failed(call, admin_quote(call->args[at]).text, why);
+            set_failed(call, failure, (enum setting)id,
+                       admin_quote(call->args[at]).text, why);
             return false;
         }
         ids[(*count)++] = (enum setting)id;
@@ -286,7 +292,7 @@ find_value(const struct cmd_call *call, const enum setting *ids, uint32_t count,
 static void
 apply(struct cmd_call *call, const struct settings_backup *backup,
       const enum setting *ids, uint32_t count,
-      struct bytes old_sentinel_password)
+      struct bytes old_sentinel_password, struct config_failure *failure)
 {
     struct cmd_shared *shared = call->env->shared;
     /* Removing the save rules turns off a log that they had implied. */
@@ -313,12 +319,12 @@ apply(struct cmd_call *call, const struct settings_backup *backup,
     }
     settings_restore(shared->settings, backup);
     announce_all(call, ids, count);
-    set_failed(call, "appendonly", "Unable to turn on AOF. Check server logs.");
+    set_failed(call, failure, SETTING_APPENDONLY, "appendonly",
+               "Unable to turn on AOF. Check server logs.");
 }
 
-/* CONFIG SET parameter value [parameter value ...] */
 void
-admin_config_set(struct cmd_call *call)
+config_cmd_set(struct cmd_call *call, struct config_failure *failure)
 {
     struct cmd_shared *shared = call->env->shared;
     struct settings_backup *backup;
@@ -332,7 +338,7 @@ admin_config_set(struct cmd_call *call)
         admin_syntax_error(call);
         return;
     }
-    if (!find_changes(call, ids, &count)) return;
+    if (!find_changes(call, ids, &count, failure)) return;
     if (ids[0] == SETTING_PINNED_DATABASES) {
         shared->host->pin(call, call->args[3]);
         return;
@@ -342,13 +348,24 @@ admin_config_set(struct cmd_call *call)
         settings_text(shared->settings, SETTING_SENTINEL_REQUIREPASS);
     error = set_all(call, ids, count, &i, why);
     if (error == NULL) {
-        apply(call, backup, ids, count, bytes_str(sentinel_password));
+        apply(call, backup, ids, count, bytes_str(sentinel_password), failure);
     } else {
         settings_restore(shared->settings, backup);
-        set_failed(call, proper_name(call->args[2 + 2 * i], ids[i]), error);
+        set_failed(call, failure, ids[i],
+                   proper_name(call->args[2 + 2 * i], ids[i]), error);
     }
     settings_forget(backup);
     mem_free(sentinel_password);
+}
+
+/* CONFIG SET parameter value [parameter value ...] */
+void
+admin_config_set(struct cmd_call *call)
+{
+    struct config_failure failure = {0};
+
+    config_cmd_set(call, &failure);
+    buf_deinit(&failure.why);
 }
 
 /* CONFIG REWRITE */

@@ -33,6 +33,7 @@ fetch_key(struct coord *coord, struct op *op, const struct cmd_call *call,
     was_taken = execution_lock(coord->ordered.sets);
     fetch = lean_exchange_fetch(coord->ordered.sets->lean, &value);
     execution_unlock(coord->ordered.sets, was_taken);
+    set->lacks_value |= fetch != LEAN_IS_DOWN || !may_be_absent;
     set->awaits_value |= fetch <= LEAN_IS_SOUGHT;
     if (fetch == LEAN_IS_COMING && value.bytes >= LARGE_BYTES)
         waits_stop_timeout(op, WAIT_VALUE, coord_now(coord));

@@ -15,7 +15,7 @@ bool set_stubs_fetch(struct execution *exec, struct cmd_call *call);
 static inline bool
 set_stubs_enter(struct execution *exec, struct cmd_call *call)
 {
-    exec->op->set.awaits_value = false;
+    exec->op->set.awaits_value = exec->op->set.lacks_value = false;
     return LIKELY(store_external_count(exec->coord->store) == 0) ||
            set_stubs_fetch(exec, call);
 }

@@ -340,6 +340,13 @@ CASE(ring_lean, strict_reads_wait_for_a_holder_that_is_down)
     (void)sim_run_for(sim, 8000);
     REFUSES(sim, 0, with_number("GET key:#", key_held(sim, 2, true)),
             "-NOQUORUM");
+    for (uint32_t node = 0; node < 2; node++) {
+        const char *reply = sim_call(
+            sim, node, with_number("GET key:#", key_held(sim, 2, true)));
+
+        cr_assert(strstr(reply, "a value from another owner") != NULL, "%s",
+                  reply);
+    }
     REFUSES(sim, 0, with_number("GET key:#", key_held(sim, 1, true)), "$");
     sim_heal(sim);
     is_equal(sim, 3);

@@ -3,6 +3,7 @@
 #include "node/reports/exposure.h"
 #include "node/reports/moved_node.h"
 #include "node/reports/outdated_log.h"
+#include "node/reports/skipped_release.h"
 #include "node/services/settings/access.h"
 
 void
@@ -11,5 +12,6 @@ checks_run(struct worker *worker, const struct diagnosis_sink *sink)
     exposure_check(worker, sink);
     access_check(worker, sink);
     moved_node_check(worker, sink);
+    skipped_release_check(worker, sink);
     outdated_log_tick(worker);
 }

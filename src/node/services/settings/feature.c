@@ -148,3 +148,9 @@ feature_note_peer(struct ring *ring, uint32_t number, uint8_t level)
 {
     atomic_store(&ring_settings(ring)->feature.supported[number], level);
 }
+
+uint32_t
+feature_peer_level(const struct ring *ring, uint32_t number)
+{
+    return atomic_load(&ring_settings(ring)->feature.supported[number]);
+}

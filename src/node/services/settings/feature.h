@@ -27,5 +27,7 @@ void feature_forget_other_lines(struct ring *ring);
 
 /* A peer that supports this level has become reachable. */
 void feature_note_peer(struct ring *ring, uint32_t number, uint8_t level);
+/* The level that a member supported when it was last reached, or 0. */
+uint32_t feature_peer_level(const struct ring *ring, uint32_t number);
 
 #endif

@@ -178,3 +178,17 @@ def test_uneven_racks_weights_and_a_dead_node(make_ring):
     with pytest.raises(redis.ResponseError, match="NOQUORUM"):
         first.call("GET", "order:1")
     assert first.call("GET", "cart:1") is None, "a stand-in counts towards R"
+
+
+def test_json_has_codes_and_nodes(make_ring):
+    ring = start_named(make_ring, "abc")
+    number, = (row["number"] for row in status(ring[0])["nodes"]
+               if row["name"] == "cache-2")
+    kill(ring, 2)
+    report = status(ring[0])
+    assert len(report["problem_codes"]) == len(report["problems"])
+    assert report["problem_codes"][0] == {"code": "not-up", "nodes": [number]}
+    wait_for(lambda: ("restart-nodes", [number]) in [
+        (row["code"], row["nodes"]) for row in findings(ring[0], "fix")])
+    wait_for(lambda: ("peer-not-listening", [number]) in [
+        (row["code"], row["nodes"]) for row in findings(ring[0], "setup")])

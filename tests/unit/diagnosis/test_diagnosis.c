@@ -454,6 +454,25 @@ CASE(diagnosis, with_w_1_the_primary_reads_for_all_owners)
     expect(&bed, "Reads fail on all keys.");
 }
 
+CASE(diagnosis, the_values_of_a_down_holder_are_missing)
+{
+    struct impact_quorums rule = {
+        .r = 2, .w = 2, .holders = 1, .is_conditional_safe = true};
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.input.rules = &rule;
+    bed.input.rule_count = 1;
+    fail(&bed, 2);
+    expect(&bed, "Reads fail on 3"); /* it is only SUSPECT */
+    bed.members[2].is_down = true;
+    expect(&bed, "Values are missing for 3");
+    cr_assert(strstr(bed.report, "Reads fail") == NULL, "%s", bed.report);
+    rule.is_strict = true;
+    expect(&bed, "Reads fail on 3");
+    cr_assert(strstr(bed.report, "missing") == NULL, "%s", bed.report);
+}
+
 static json_t *
 make_row(int number, const char *health, int hints)
 {

@@ -1,0 +1,134 @@
+/*
+ * The status decides by codes, and understands the texts of release 0.9.
+ */
+#include "cluster/diagnosis/matcher.h"
+#include "support/case.h"
+#include "system/admin/health.h"
+
+#define TLS_OF_0_9(detail)                                                     \
+    "Cannot connect to node 2 at [::1]:16380: TLS fails (" detail              \
+    "). Both nodes need the same tls-cluster, and valid certificates from a "  \
+    "CA that the other one trusts."
+
+/* Return the console's overview when node 2 is down, and node 1 reports this
+ * finding, which is consumed. */
+static json_t *
+judge(json_t *finding)
+{
+    json_t *overview = json_pack(
+        "{s:{s:i,s:[o],s:[{s:i,s:b,s:s,s:s},{s:i,s:s,s:s,s:i}]}}", "status",
+        "partial_slots", 5, "findings", finding, "nodes", "number", 1, "self",
+        true, "health", "up", "phase", "normal", "number", 2, "health", "down",
+        "host", "::1", "bus_port", 16380);
+
+    cr_assert(overview != NULL);
+    health_add(overview);
+    return overview;
+}
+
+static bool
+says(json_t *finding, const char *field, const char *part)
+{
+    json_t *overview = judge(finding);
+    char *text =
+        json_dumps(json_object_get(json_object_get(overview, "health"), field),
+                   JSON_ENCODE_ANY);
+    bool is_found = strstr(text, part) != NULL;
+    json_free_t release;
+
+    json_get_alloc_funcs(NULL, &release);
+    release(text);
+    json_decref(overview);
+    return is_found;
+}
+
+static json_t *
+uncoded(const char *kind, const char *text)
+{
+    return json_pack("{s:s,s:s,s:i}", "kind", kind, "text", text, "slots", 1);
+}
+
+static json_t *
+coded(enum finding_code code, const char *text)
+{
+    return json_pack("{s:s,s:s,s:s,s:s,s:s}", "kind", finding_kind(code),
+                     "code", finding_name(code), "text", text, "summary",
+                     "Summary", "address", "[::1]:16380");
+}
+
+CASE(codes, no_wording_makes_the_status_advise_removing_a_running_node)
+{
+    const char *misleading = TLS_OF_0_9("certificate has expired");
+
+    cr_assert(!says(coded(FINDING_PEER_CERTIFICATE, "Reworded."), "problems",
+                    "--force"));
+    cr_assert(says(coded(FINDING_PEER_CERTIFICATE, "Reworded."), "findings",
+                   "correct-certificates"));
+    cr_assert(
+        says(coded(FINDING_CANNOT_CONNECT, misleading), "problems", "--force"));
+}
+
+CASE(codes, the_headline_is_chosen_by_code)
+{
+    cr_assert(says(coded(FINDING_NOTHING_FAILS, "Reworded."), "headline",
+                   "summary; "));
+    cr_assert(
+        says(coded(FINDING_MEMORY_FULL, "Reworded."), "headline", "summary; "));
+    cr_assert(says(coded(FINDING_VALUES_MISSING, "Reworded."), "headline",
+                   "summary; "));
+    cr_assert(!says(coded(FINDING_COPY_UNWRITABLE, "Writes fail."), "headline",
+                    "summary"));
+}
+
+CASE(codes, a_newer_release_keeps_its_code)
+{
+    json_t *finding = uncoded("setup", "Something new.");
+
+    json_object_set_new(finding, "code", json_string("not-yet-invented"));
+    cr_assert(says(finding, "findings", "not-yet-invented"));
+}
+
+CASE(codes, the_texts_of_release_0_9_still_decide)
+{
+    cr_assert(!says(uncoded("setup", TLS_OF_0_9("certificate has expired")),
+                    "problems", "--force"));
+    cr_assert(says(uncoded("setup", TLS_OF_0_9("the connection was closed")),
+                   "problems", "--force"));
+    cr_assert(says(
+        uncoded("working",
+                "No command fails, but all keys have an unreachable copy."),
+        "headline", "no command fails; "));
+    cr_assert(
+        says(uncoded("full", "Writes that add data can fail on all keys, "
+                             "because a has reached maxmemory. Delete keys."),
+             "headline", "writes that add data can fail on all keys; "));
+    cr_assert(says(uncoded("unusable", "It is so, because of that. Do this."),
+                   "reason", ": It is so, because of that\""));
+    cr_assert(matcher_refusal("another owner is full") == REFUSAL_OWNER);
+    cr_assert(matcher_refusal("disk-max-bytes") == REFUSAL_TIER);
+    cr_assert(matcher_refusal("Input/output error") == REFUSAL_DISK);
+}
+
+CASE(codes, the_matcher_stays_within_a_text_that_is_cut_off)
+{
+    char text[] = TLS_OF_0_9("certificate has expired");
+
+    for (size_t size = sizeof(text); size-- > 0;) {
+        struct reported reported;
+
+        text[size] = '\0';
+        reported = matcher_finding("setup", text, 0);
+        cr_assert(reported.summary.size <= size);
+        cr_assert(reported.address.size == 0 ||
+                  reported.address.data + reported.address.size <= text + size);
+    }
+}
+
+CASE(codes, each_has_a_name_of_its_own)
+{
+#define CHECK_NAME(id, name, kind) finding_find(name) == FINDING_##id,
+    const bool is_found[] = {FINDING_CODES(CHECK_NAME)};
+
+    for (size_t i = 0; i < ARRAY_LEN(is_found); i++)
+        cr_assert(is_found[i], "%s", finding_name((enum finding_code)i));
+}

@@ -12,12 +12,6 @@ static const struct {
 #undef FINDING_ROW
 };
 
-static const char *const refusals[] = {
-    [REFUSAL_NONE] = "",       [REFUSAL_MEMORY] = "memory",
-    [REFUSAL_TIER] = "tier",   [REFUSAL_DISK] = "disk",
-    [REFUSAL_OWNER] = "owner",
-};
-
 void
 finding_report(const struct diagnosis_sink *sink, enum finding_code code,
                const char *command, const char *format, ...)
@@ -56,18 +50,4 @@ bool
 finding_is_note(const char *kind)
 {
     return strcmp(kind, "note") == 0;
-}
-
-const char *
-finding_refusal_name(enum refusal refusal)
-{
-    return refusals[refusal];
-}
-
-enum refusal
-finding_find_refusal(const char *name)
-{
-    for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
-        if (strcmp(refusals[i], name) == 0) return (enum refusal)i;
-    return REFUSAL_NONE;
 }

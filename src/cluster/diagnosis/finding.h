@@ -50,8 +50,4 @@ const char *finding_kind(enum finding_code code);
 enum finding_code finding_find(const char *name);
 bool finding_is_note(const char *kind);
 
-const char *finding_refusal_name(enum refusal refusal);
-/* Return the refusal with this name, or REFUSAL_NONE. */
-enum refusal finding_find_refusal(const char *name);
-
 #endif

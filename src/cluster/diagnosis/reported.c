@@ -41,8 +41,5 @@ reported_cannot_dial(const struct reported *reported, struct datum row)
 enum refusal
 reported_refusal(struct datum status)
 {
-    enum refusal refusal = finding_find_refusal(datum_text(status, "refusal"));
-
-    if (refusal != REFUSAL_NONE) return refusal;
     return matcher_refusal(datum_text(status, "refuses_writes"));
 }

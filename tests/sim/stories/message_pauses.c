@@ -210,3 +210,56 @@ CASE(pauses, a_loading_node_loses_no_message_of_a_script)
     SAYS(s.sim, s.home, "PUBLISH nobody x", ":0\r\n");
     scene_end(&s);
 }
+
+/* Let a key expire every 100 ms for four seconds, and run a script that
+ * publishes after each pause. Return the longest wait in the second half. */
+static int64_t
+unlock_beside_expiry(struct peer *sender, int64_t pause_ms)
+{
+    struct sim *sim = sender->sim;
+    int64_t began_ms, longest_ms = 0;
+
+    for (int i = 0; i < 40; i++)
+        peer_send(sender, "SET session:%d v PX %d", i, 100 + 100 * i);
+    for (int i = 0; i < 40; i++)
+        HEARS(sender, "OK");
+    for (began_ms = sim_now_ms(sim); sim_now_ms(sim) < began_ms + 4000;) {
+        int64_t sent_ms = sim_now_ms(sim);
+
+        ASKS(sender, UNLOCK "lock free", "1");
+        if (sent_ms > began_ms + 2000 && sim_now_ms(sim) - sent_ms > longest_ms)
+            longest_ms = sim_now_ms(sim) - sent_ms;
+        (void)sim_run_for(sim, pause_ms);
+    }
+    return longest_ms;
+}
+
+/* With long pauses, the follower lacks nothing whenever a key is due. */
+CASE(pauses, expiry_makes_no_script_wait_for_a_distant_follower)
+{
+    for (int64_t pause_ms = 3; pause_ms < 300; pause_ms += 230) {
+        struct sim *sim = ring_with_spares(3, 3, 1);
+        uint32_t primary = primary_of(sim, 0, 3, "k"), far = (primary + 1) % 3;
+        struct peer *sender = peer_open(sim, primary, 0);
+        struct peer *listener = peer_open(sim, primary, 0);
+
+        SAYS(sim, primary, "CONFIG SET notify-keyspace-events Ex", OK);
+        ASKS(listener, "SUBSCRIBE room", "subscribe room 1");
+        ASKS(listener, "PSUBSCRIBE *:*ed", "psubscribe *:*ed 2");
+        sim_slow(sim, primary, far, 28);
+        sim_slow(sim, far, primary, 28);
+        cr_expect(lt(i64, unlock_beside_expiry(sender, pause_ms), 25),
+                  "pauses of %d ms", (int)pause_ms);
+
+        sim_slow(sim, primary, far, 0);
+        sim_slow(sim, far, primary, 0);
+        (void)unlock_beside_expiry(sender, pause_ms);
+        while (peer_next(listener, 1000)[0] != '\0')
+            continue;
+        ASKS(sender, "SET k v PX 100", "OK");
+        cr_expect_str_eq(peer_next(listener, 100 + 250), EVENT("expired", "k"));
+        peer_close(sender);
+        peer_close(listener);
+        sim_free(sim);
+    }
+}

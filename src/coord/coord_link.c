@@ -118,18 +118,36 @@ is_answering(const struct coord *coord, const struct coord_link *link)
            link->loading_until_ms <= coord_now(coord);
 }
 
+/* Return 0 for a peer in this data centre, and the most for one in another.
+ * Until gossip tells where a peer is, its round trip must do. */
+static int64_t
+remoteness(const struct coord *coord, const struct coord_link *link)
+{
+    uint64_t own = ring_view_dc(coord->view, coord->view->self);
+    uint64_t dc = ring_view_dc(coord->view, link->number);
+    int64_t ms = link->link->round_trip_ms;
+
+    if (own != 0 && dc != 0) return dc == own ? 0 : INT64_MAX;
+    return ms != 0 ? ms : INT64_MAX - 1;
+}
+
 uint32_t
 coord_link_pick(const struct coord *coord, uint32_t slot)
 {
     uint32_t best = RING_NOBODY;
     const struct coord_link *link;
+    int64_t nearest = INT64_MAX;
     uint64_t most = 0;
 
     for (link = coord->links; link != NULL; link = link->next) {
         uint64_t rank = hash_mix(slot + 1, link->number);
+        int64_t far = remoteness(coord, link);
 
-        if (rank < most || !is_answering(coord, link)) continue;
+        if (far > nearest || (far == nearest && rank < most) ||
+            !is_answering(coord, link))
+            continue;
         best = link->number;
+        nearest = far;
         most = rank;
     }
     return best;

@@ -68,8 +68,9 @@ bool coord_link_is_backlogged(const struct link *link);
  * count, and each other one has the shortest round trip of all links that this
  * worker has ever had to it. */
 int64_t coord_link_farthest_ms(struct coord *coord);
-/* Pick a responsive peer for a node that has no map, or return RING_NOBODY. A
- * slot always gets the same peer, so that a client sees its own writes. */
+/* Pick a responsive peer for a node that has no map, or return RING_NOBODY.
+ * Those in this data centre come first. A slot always gets the same one of
+ * them, so that a client sees its own writes. */
 uint32_t coord_link_pick(const struct coord *coord, uint32_t slot);
 
 #endif

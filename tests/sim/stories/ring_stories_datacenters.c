@@ -551,3 +551,20 @@ CASE(datacenters, lag_ends_as_soon_as_the_home_has_caught_up)
     cr_expect(lt(i64, lag_ms(sim, 1u << 1, "datacenter_dc1:"), 3 * WAN_MS));
     sim_free(sim);
 }
+
+CASE(datacenters, a_loading_node_forwards_within_its_data_centre)
+{
+    struct sim *sim = ring_with_logs(&LOCAL, NODES, 1, &QUICK);
+
+    (void)sim_run_for(sim, FAILOVER_MS);
+    (void)on_keys(sim, 0, "SET", "v", OK);
+    for (uint32_t node = 2; node <= 3; node++) {
+        sim_exit(sim, node);
+        sim_start_slowly(sim, node, 20000);
+        (void)sim_run_for(sim, FAILOVER_MS);
+        IS_LOCAL(on_keys(sim, node, "GET", "", "$1\r\nv"));
+        cr_assert(ring_view_map(sim_ring_view(sim, node)) == NULL);
+        becomes_quiet(sim, NODES, QUIET_MS);
+    }
+    sim_free(sim);
+}

@@ -525,3 +525,73 @@ CASE(ordered_log, a_join_survives_a_crash_of_all_nodes_and_a_late_return)
     SAYS(sim, LATE, "DBSIZE", ":100\r\n");
     end();
 }
+
+/* Return a set that the node is still to start, if it has started another. */
+static const struct ring_set *
+find_unstarted(uint32_t node)
+{
+    const struct generation *present = &sim_sets(world.sim, node)->present;
+    const struct ring_set *unstarted = NULL;
+    bool has_started = false;
+
+    for (uint32_t i = 0; i < present->own_count; i++) {
+        if (present->views[present->own[i]].local != NULL)
+            has_started = true;
+        else
+            unstarted = &present->table->sets[present->own[i]];
+    }
+    return has_started ? unstarted : NULL;
+}
+
+/* Its log names the new generation, but shows that it never ran this set. So it
+ * needs no word from the absent owner. */
+CASE(ordered_log, a_node_that_is_killed_in_a_handover_votes_at_once)
+{
+    enum { KILLED = 0, JOINER = 4 };
+    struct sim *sim = start_of(5, 4, LOG_SYNC_ALWAYS);
+    const struct ring_set *set;
+    uint32_t absent = 1;
+
+    set_keys(sim, 0, 100, "v");
+    sim_start(sim, JOINER);
+    for (int ms = 0; (set = find_unstarted(KILLED)) == NULL; ms++) {
+        cr_assert(ms < 20000);
+        (void)sim_run_for(sim, 1);
+    }
+    while (ring_set_member_index(set, ordered_number(&world, absent)) < 0)
+        absent++;
+    sim_crash(sim, KILLED, false);
+    sim_crash(sim, absent, false);
+    sim_start(sim, KILLED);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(eq(u32, status_at(KILLED)->doubted, 0));
+    SAYS(sim, KILLED, "KULA.QUORUM MODE strict", "+OK\r\n");
+    set_keys(sim, KILLED, 100, "w");
+    sim_start(sim, absent);
+    end();
+}
+
+/* The primary's seal needs either follower. One has lost power, and counts
+ * again only with the word of the other. */
+CASE(ordered_log, jobs_names_a_full_member_whose_word_a_restarted_one_needs)
+{
+    struct sim *sim = start_of(4, 4, LOG_SYNC_EVERYSEC);
+    uint32_t named = 0;
+    char text[96];
+
+    set_keys(sim, 0, 100, "v");
+    restart_on_full_disk(3);
+    cr_assert(sim_call(sim, 0, "KULA.TOPOLOGY APPLY WEIGHT 1 0.5")[0] != '-');
+    sim_crash(sim, 2, true);
+    (void)sim_run_for(sim, 1000);
+    sim_start(sim, 2);
+    (void)sim_run_for(sim, 15000);
+    (void)snprintf(text, sizeof(text),
+                   "node %u, which a quorum needs. Its commit log refuses",
+                   ordered_number(&world, 3));
+    for (uint32_t node = 0; node < 4; node++)
+        named += strstr(sim_call(sim, node, "KULA.JOBS"), text) != NULL;
+    cr_assert(eq(u32, named, 1));
+    sim_disk(sim, 3)->room_bytes = 0;
+    end();
+}

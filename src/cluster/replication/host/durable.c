@@ -141,7 +141,9 @@ durable_attach(struct local_set *local)
             add_stored(durable, id, set_log_open(durable->set_log, id));
     }
     local->stored->local = local;
-    durable->ran_through = max_u64(durable->ran_through, ring_set_epoch(id));
+    /* The log forgets sets only once a later generation has begun. */
+    durable->ran_through =
+        max_u64(durable->ran_through + 1, ring_set_epoch(id)) - 1;
 }
 
 void

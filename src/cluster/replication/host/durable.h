@@ -35,7 +35,7 @@ struct durable {
     struct set_recovery *recovery; /* owned; NULL once the sets have started */
     struct stored_set *all, *touched; /* owned; those of this step */
     struct buf scratch;
-    uint64_t ran_through; /* no set of a later epoch has ever run here */
+    uint64_t ran_through; /* the log has each later set that has run here */
     uint64_t barrier;     /* nothing may leave until this is synced; 0: none */
     int64_t barrier_ms;   /* since when */
     _Atomic uint64_t awaited; /* the last position that waits for a sync */

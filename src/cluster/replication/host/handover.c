@@ -193,6 +193,8 @@ handover_follow(struct sets *sets, struct ring_sets *table,
     bool may_have_run = known == NULL || known->epoch > table->epoch;
 
     if (known == NULL) recovered_judge(sets, table, before);
+    if (known != NULL && may_have_run)
+        recovered_note_return(sets, known->epoch);
     if (is_new || before == NULL) end_generation(&sets->before);
     if (!is_new) {
         ring_sets_free(table);
@@ -321,6 +323,21 @@ handover_is_stuck(const struct sets *sets, uint32_t index, bool *has_old_keys)
                          set, local->set->members[outage.acting]) < 0);
     }
     return is_stuck;
+}
+
+bool
+handover_is_doubted(const struct sets *sets, uint32_t index)
+{
+    const struct set_view *from;
+
+    for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
+        struct rset_info info;
+
+        if (from->local == NULL) continue;
+        info = rset_info(from->local->log);
+        if (info.may_have_lost && info.primary == RSET_NO_OWNER) return true;
+    }
+    return false;
 }
 
 /* Their keys have changed, so they can no longer be the source of a repair. */

@@ -17,6 +17,9 @@ int64_t handover_advance(struct sets *sets);
  * has no quorum, and this node should act meanwhile. */
 bool handover_is_stuck(const struct sets *sets, uint32_t index,
                        bool *has_old_keys);
+/* Likewise: return true if a predecessor has no primary, and this node may have
+ * lost entries of it. */
+bool handover_is_doubted(const struct sets *sets, uint32_t index);
 void handover_end(struct sets *sets);
 
 #endif

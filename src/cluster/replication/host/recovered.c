@@ -55,7 +55,7 @@ is_empty(struct store *store)
 }
 
 /* A set's first checkpoint is durable before it sends anything. So an undamaged
- * log names every epoch that has run. */
+ * log names every set that has run in its last generation. */
 void
 recovered_judge(struct sets *sets, const struct ring_sets *table,
                 const struct ring_sets *before)
@@ -85,6 +85,15 @@ recovered_judge(struct sets *sets, const struct ring_sets *table,
                          "date; this node's copies will be repaired");
     }
     sets->durable->ran_through = ran_through;
+}
+
+void
+recovered_note_return(struct sets *sets, uint64_t from_epoch)
+{
+    struct durable *durable = sets->durable;
+
+    if (durable != NULL)
+        durable->ran_through = max_u64(durable->ran_through, from_epoch);
 }
 
 bool

@@ -484,6 +484,7 @@ update_status(struct sets *sets, const struct ring_map *map)
         slots += count;
         if (view->local == NULL) {
             unsettled += count;
+            if (handover_is_doubted(sets, present->own[i])) doubted += count;
             continue;
         }
         info = rset_info(view->local->log);

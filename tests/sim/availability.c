@@ -16,6 +16,8 @@ struct availability {
     uint32_t nodes;
     int64_t unserved_ms[SIM_NODES_MAX]; /* when that was last so */
     uint64_t losses[SIM_NODES_MAX];     /* that `holders` reflects */
+    uint32_t full;                      /* the nodes with full disks, as bits */
+    int64_t filled_ms; /* when one of them last filled, or started */
     uint32_t *holders; /* owned; by slot, the nodes that have its data */
 };
 
@@ -178,6 +180,7 @@ static void
 look(struct availability *availability)
 {
     struct network network = survey(availability);
+    uint32_t full = 0;
 
     for (uint32_t left = network.running; left != 0; left &= left - 1)
         update_holders(availability, network.layout,
@@ -185,7 +188,12 @@ look(struct availability *availability)
     for (uint32_t node = 0; node < availability->nodes; node++) {
         if (!is_served(availability, &network, node))
             availability->unserved_ms[node] = sim_now_ms(availability->sim);
+        if ((network.running >> node & 1) && is_full(availability->sim, node))
+            full |= 1U << node;
     }
+    if (full & ~availability->full)
+        availability->filled_ms = sim_now_ms(availability->sim);
+    availability->full = full;
 }
 
 static void
@@ -237,15 +245,19 @@ availability_judge(struct availability *availability,
 {
     struct bytes reply =
         command->reply.size > 0 ? command->reply : BYTES_LIT("nothing\r\n");
+    bool is_misconf = begins(reply, "-MISCONF");
 
     if (availability == NULL ||
         !(command->reply.size == 0 || begins(command->reply, "-NOQUORUM") ||
           begins(command->reply, "-BUSY a key is locked") ||
-          begins(command->reply, "-UNCERTAIN")))
+          begins(command->reply, "-UNCERTAIN") || is_misconf))
         return;
     look(availability);
     if (command->sent_ms <
         availability->unserved_ms[command->node] + RECOVERY_MS)
+        return;
+    /* A primary refuses writes until it has handed over. */
+    if (is_misconf && command->sent_ms < availability->filled_ms + RECOVERY_MS)
         return;
     verdict_add(
         availability->verdict,

@@ -5,7 +5,7 @@
  * commit and to elect. Those must be running, have their data, and be linked to
  * each other. Once a node has been served for some seconds, its clients must
  * get their replies, and no quorum error, whatever else fails. This needs the
- * ring's quorums.
+ * ring's quorums. MISCONF counts as one, except just after a disk has filled.
  *
  * The injected faults decide that, not what the nodes believe: a ring that
  * fails to commit also calls itself unsettled. A member lacks its data only

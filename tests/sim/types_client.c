@@ -49,6 +49,8 @@ note_answer(struct types_clients *all, const struct types_request *request,
                            request->base.node, request->base.invoked_ms,
                            all->history.keys[request->base.key].is_split,
                            reply});
+    if (answer == ANSWER_DISK_FULL && all->config.has_full_disks)
+        answer = ANSWER_UNAVAILABLE;
     if (answer == ANSWER_FINE ||
         (answer == ANSWER_UNAVAILABLE && all->config.allows_errors &&
          !request->base.is_final)) {

@@ -19,6 +19,7 @@ struct types_config {
     bool has_quorums;      /* some clients choose their own R and W */
     bool has_flushes;
     bool has_only_queues;
+    bool has_full_disks;
     bool allows_errors;
 };
 

@@ -713,6 +713,7 @@ static const struct {
     {"-BUSY a key is locked", OUTCOME_REFUSED, ANSWER_UNAVAILABLE},
     {"-LOADING", OUTCOME_REFUSED, ANSWER_FINE},
     {"-OOM", OUTCOME_REFUSED, ANSWER_UNAVAILABLE},
+    {"-MISCONF", OUTCOME_REFUSED, ANSWER_DISK_FULL},
     {"-EXECABORT", OUTCOME_REFUSED, ANSWER_FINE},
     {"-UNCERTAIN", OUTCOME_UNKNOWN, ANSWER_UNAVAILABLE},
     {"-ERR EXEC without", OUTCOME_UNKNOWN, ANSWER_UNAVAILABLE},
@@ -740,6 +741,8 @@ classify(struct bytes reply, enum outcome *outcome, bool *is_wrong_type)
         if (strncmp(error, ERRORS[i].text, strlen(ERRORS[i].text)) != 0)
             continue;
         if (error == reply.data || *is_wrong_type) *outcome = ERRORS[i].outcome;
+        if (memmem(reply.data, reply.size, "; the command ran", 17) != NULL)
+            *outcome = OUTCOME_UNKNOWN;
         return ERRORS[i].answer;
     }
     return ANSWER_STRANGE;

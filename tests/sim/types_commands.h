@@ -29,7 +29,12 @@ void types_ask_flush(struct types_request *request);
 /* Return false if there are fewer final questions than `step`. */
 bool types_ask_final(struct types_request *request, uint32_t step);
 
-enum types_answer { ANSWER_FINE, ANSWER_UNAVAILABLE, ANSWER_STRANGE };
+enum types_answer {
+    ANSWER_FINE,
+    ANSWER_UNAVAILABLE,
+    ANSWER_DISK_FULL,
+    ANSWER_STRANGE
+};
 
 /* Record the request's last reply. */
 enum types_answer types_take_reply(const struct types_request *request,

@@ -214,6 +214,7 @@ main(int argc, char **argv)
         {seed, is_all ? CHURN_SEEDS : 0, TOPOLOGY},
         {seed, is_all ? TYPES_SEEDS : 0, TYPES},
         {PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
+        {seed, is_all ? TYPES_SEEDS : 0, TYPES | TOPOLOGY},
         {seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
         {PROBES_FROM, is_all ? DATACENTER_SEEDS / 2 : 0, DATACENTERS | LOG},
         {seed, is_all ? HINTS_SEEDS : 0, HINTS},

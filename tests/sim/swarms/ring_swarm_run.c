@@ -322,6 +322,7 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .has_conditionals = !plan->writes_alone,
         .has_quorums = world->with.quorums,
         .has_flushes = plan->has_flushes,
+        .has_full_disks = world->history.has_full_disks,
         .allows_errors =
             plan->has_faults || plan->has_evictions || ring->slow_links > 0,
     });

@@ -552,19 +552,51 @@ CASE(datacenters, lag_ends_as_soon_as_the_home_has_caught_up)
     sim_free(sim);
 }
 
+/* The WAN is quick at first, so the shortest round trips tell the node nothing.
+ */
 CASE(datacenters, a_loading_node_forwards_within_its_data_centre)
 {
-    struct sim *sim = ring_with_logs(&LOCAL, NODES, 1, &QUICK);
+    struct sim_ring ring = LOCAL;
+    struct sim *sim;
 
+    ring.wan_delay_ms = 0;
+    sim = ring_with_logs(&ring, NODES, 1, &QUICK);
     (void)sim_run_for(sim, FAILOVER_MS);
     (void)on_keys(sim, 0, "SET", "v", OK);
     for (uint32_t node = 2; node <= 3; node++) {
         sim_exit(sim, node);
         sim_start_slowly(sim, node, 20000);
         (void)sim_run_for(sim, FAILOVER_MS);
+        for (uint32_t far = 1 - node % 2; far < NODES; far += 2)
+            sim_slow(sim, node, far, WAN_MS);
         IS_LOCAL(on_keys(sim, node, "GET", "", "$1\r\nv"));
         cr_assert(ring_view_map(sim_ring_view(sim, node)) == NULL);
         becomes_quiet(sim, NODES, QUIET_MS);
     }
+    sim_free(sim);
+}
+
+/* Its neighbours ask for another attempt, which does not mean that they load.
+ */
+CASE(datacenters, a_loading_node_stays_at_home_during_an_election)
+{
+    struct sim *sim = ring_with_logs(&LOCAL, NODES, 1, &QUICK);
+    uint32_t primary;
+    int64_t until_ms;
+
+    (void)sim_run_for(sim, FAILOVER_MS);
+    (void)on_keys(sim, 0, "SET", "v", OK);
+    primary = primary_of(sim, 0, NODES, "key:0");
+    sim_crash(sim, primary, true);
+    sim_start_slowly(sim, primary, 20000);
+    for (until_ms = sim_now_ms(sim) + FAILOVER_MS;
+         sim_now_ms(sim) < until_ms;) {
+        (void)sim_call(sim, primary, "GET key:0");
+        (void)sim_run_for(sim, 1);
+    }
+    SAYS(sim, primary, "GET key:0", "$1\r\nv\r\n");
+    for (uint32_t node = 1; node < NODES; node += 2)
+        cr_assert(strstr(sim_call(sim, node, "INFO stats"),
+                         "keyspace_hits:0\r") != NULL);
     sim_free(sim);
 }

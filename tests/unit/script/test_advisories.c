@@ -1,6 +1,7 @@
 /*
  * One case for each row of the table of advisories in src/redis/script/README.
  */
+#include "redis/script/library_check.h"
 #include "unit/script/eval.h"
 
 CASE(advisory, cve_2014_5461_a_vararg_function_with_many_parameters)
@@ -175,6 +176,19 @@ CASE(advisory, cve_2025_46817_unpack_counts_without_overflow)
     RETURNS(talk, "return unpack({[-2^31] = 7}, -2^31, -2^31)", ":7\r\n");
     RETURNS(talk, "return unpack({[2^31 - 1] = 8}, 2^31 - 1, 2^31 - 1)",
             ":8\r\n");
+    talk_free(talk);
+}
+
+CASE(advisory, cve_2025_46817_the_least_int_is_an_ordinary_key)
+{
+    struct talk *talk = talk_new(NULL);
+
+    cr_expect(library_check_tables());
+    RETURNS(talk,
+            "local t = {1, 2, 3} assert(t[-2^31] == nil) t[-2^31] = 7 "
+            "for i = 4, 99 do t[i] = i end "
+            "return t[-2^31] + table.concat(t, '', -2^31, -2^31)",
+            ":14\r\n");
     talk_free(talk);
 }
 

@@ -13,6 +13,7 @@ import pytest
 
 from fake_clock import FakeClock
 from harness import CTL, SERVER, TIMEOUT, free_port, run, wait_for
+from test_discovery import Hosts
 
 DAY = 24 * 3600
 NAME = "cache.shop.test"
@@ -106,6 +107,14 @@ def test_a_certificate_has_the_permitted_names(file, make_node):
     wait_for(lambda: "omits a,b, which is not a host name" in warnings(node))
     node.call("CONFIG", "SET", "tls-names", NAME)
     wait_for(lambda: "omits" not in warnings(node))
+
+
+def test_a_certificate_has_the_seeds_names(file, make_node):
+    node = file.equip(make_node())
+    hosts = Hosts(node, NAME).publish(["127.0.0.1"])
+    node.options += ["--ring-seeds", f"{NAME}:{node.bus_port}",
+                     "--tls-names", ""]
+    assert NAME in names(node.start(env=hosts.env), file.ca)
 
 
 def test_a_certificate_has_the_address_that_the_node_chose(file, make_node):

@@ -77,7 +77,8 @@ def in_scratch_root(folder, script):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("steps", ["this next", "previous this previous this next"])
+@pytest.mark.parametrize("steps", [
+    "this next", "previous this previous this next"])
 def test_upgrades_keep_the_hosts_files_and_a_purge_does_not(packages, steps):
     first, *later = steps.split()
     in_scratch_root(packages, f"""

@@ -114,6 +114,7 @@ def test_the_comments_of_a_ring_file_work(ring):
     join(ring.read_text())
 
 
+@pytest.mark.ci
 def test_a_member_is_named_by_its_host_alone(make_ring):
     ring = make_ring(3)
     ring[2].options += ["--announce-address", "127.0.0.7",

@@ -1,6 +1,9 @@
 #include "system/server/node_certificate.h"
 
+#include "base/err.h"
 #include "config/ring_file.h"
+#include "system/os/net/socket.h"
+#include "system/server/seeds.h"
 
 enum { RENEW_S = 24 * 3600, RETRY_S = 3600, SHOWN_BYTES_MAX = 400 };
 
@@ -29,6 +32,31 @@ add_once(struct buf *list, struct bytes name)
     buf_must_add(list, name.data, name.size);
 }
 
+/* A seed's name may lead to this node, now or once it replaces that host. DNS
+ * is not asked, since it may be slow or down, and each node can sign any of
+ * these names anyway. */
+static void
+add_seed_names(struct node_certificate *certificate,
+               const struct settings *settings)
+{
+    struct member_config config = {0};
+    struct buf line = {0};
+    char why[256];
+
+    settings_show(settings, SETTING_RING_SEEDS, &line);
+    if (seeds_parse(buf_bytes(&line), &config, why) != ERR_OK)
+        config.seed_count = 0;
+    for (uint32_t i = 0; i < config.seed_count; i++) {
+        const char *host = config.seeds[i].host;
+        union socket_end end;
+
+        if (!socket_parse(host, &end) &&
+            authority_permits(certificate->authority, bytes_str(host)))
+            add_once(&certificate->names, bytes_str(host));
+    }
+    buf_deinit(&line);
+}
+
 /* One forbidden name would make clients refuse the whole certificate. */
 static void
 choose_names(struct node_certificate *certificate,
@@ -50,6 +78,7 @@ choose_names(struct node_certificate *certificate,
                      ? &certificate->names
                      : &certificate->left_out,
                  name);
+    add_seed_names(certificate, settings);
     buf_must_add(&certificate->names, "", 1);
     buf_deinit(&wanted);
 }

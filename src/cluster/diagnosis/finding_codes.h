@@ -92,6 +92,7 @@
     /* A fact that may be intended */                                          \
     X(BUS_UNENCRYPTED, "bus-unencrypted", "note")                              \
     X(MEMORY_ONLY, "memory-only", "note")                                      \
+    X(COMMANDS_REFUSED, "commands-refused", "note")                            \
     X(RACK_CHANGED, "rack-changed", "note")                                    \
     X(EVICTION_RULE_OVERRIDDEN, "eviction-rule-overridden", "note")            \
     X(REPLICAS_UNAPPLIED, "replicas-unapplied", "note")                        \

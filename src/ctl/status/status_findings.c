@@ -2,6 +2,7 @@
 
 #include "cluster/diagnosis/advice.h"
 #include "cluster/diagnosis/finding.h"
+#include "ctl/status/status_refusals.h"
 #include "ctl/status/status_settings.h"
 #include "ctl/table.h"
 
@@ -122,9 +123,19 @@ put_all(const struct verdict_input *input, struct output *output)
 }
 
 static void
+put_refusal(void *output, struct bytes text)
+{
+    put(output, &(struct advice){.kind = finding_kind(FINDING_COMMANDS_REFUSED),
+                                 .code = finding_name(FINDING_COMMANDS_REFUSED),
+                                 .text = text,
+                                 .command = ""});
+}
+
+static void
 put_notes(const struct verdict_input *input, struct output *output)
 {
     advice_report_notes(input, &(struct advice_sink){put, output});
+    status_refusals_report(output->gather, output->ctl, put_refusal, output);
 }
 
 void

@@ -105,6 +105,16 @@ sources_stamp := src/$(firstword $(shell echo $(found) | cksum)).sources
 $(sources_stamp):
 	@$(MKDIR_P) src && rm -f src/*.sources && : >$@
 
+# Only the objects that print the commit are compiled again when it changes.
+commit := $(shell $(top_srcdir)/utils/revision commit)
+commit_stamp := src/$(or $(commit),unknown).commit
+MOSTLYCLEANFILES += src/*.commit
+$(commit_stamp):
+	@$(MKDIR_P) src && rm -f src/*.commit && : >$@
+src/main.o src/ctl/options.o: $(commit_stamp)
+src/main.o src/ctl/options.o: AM_CPPFLAGS += \
+	$(if $(commit),-DKULA_COMMIT='"$(commit)"')
+
 src_libkula_a_SOURCES =
 src_libkula_a_LIBADD = $(pure_OBJECTS)
 src_libkula_a_DEPENDENCIES = $(pure_OBJECTS) $(sources_stamp)
@@ -327,7 +337,7 @@ profiled:
 archive: all
 	@CC='$(CC)' $(top_srcdir)/utils/archive/build $(PACKAGE_VERSION) .
 
-CLEANFILES += kula-*-linux-*.tar.gz
+CLEANFILES += kula-*-linux-*.tar.gz kula-*-linux-*.tar.gz.sha256
 
 .PHONY: archive
 
@@ -348,4 +358,6 @@ dist-hook:
 	    $(MKDIR_P) "$(distdir)/$$(dirname "$$file")" && \
 	    cp -p "$(srcdir)/$$file" "$(distdir)/$$file" || exit 1; \
 	done <MANIFEST.new
+	@rm -f '$(distdir)/.revision' && \
+	    $(top_srcdir)/utils/revision >'$(distdir)/.revision'
 	@cp MANIFEST.new '$(distdir)/MANIFEST' && rm -f MANIFEST.new

@@ -659,7 +659,11 @@ find_verb(struct parse *parse)
         ctl->words[0] = parse->verb;
         parse->verb = "help";
     } else if (parse->wants_version) {
+#ifdef KULA_COMMIT
+        printf("kula-ctl %s commit=%s\n", KULA_VERSION, KULA_COMMIT);
+#else
         printf("kula-ctl %s\n", KULA_VERSION);
+#endif
         (void)fflush(stdout);
         ctl->word_count = 0;
         return CTL_OK;

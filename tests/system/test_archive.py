@@ -3,6 +3,7 @@
 import os
 import shlex
 import shutil
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -104,3 +105,20 @@ def test_ring_in_an_empty_root(root, make_node, start_node, authority):
     outside = start_node()
     assert outside.ctl("restore", root / "data/backup").returncode == 0
     assert outside.call("GET", "key") == "[3]"
+
+
+def test_archive_is_reproducible(tmp_path):
+    if not shutil.which("dpkg-query"):
+        pytest.skip("needs Debian")
+    sums = []
+    for mask, zone in (0o022, "UTC"), (0o077, "Asia/Tokyo"):
+        folder = tmp_path / str(mask)
+        folder.mkdir()
+        archive = succeed(TOP / "utils/archive/build", "test", folder,
+                          cwd=SERVER.parents[1], umask=mask,
+                          env={**os.environ, "TZ": zone}).strip()
+        succeed("sha256sum", "-c", f"{archive}.sha256", cwd=folder)
+        sums.append(Path(f"{archive}.sha256").read_text())
+    assert sums[0] == sums[1]
+    with tarfile.open(archive) as files:
+        assert len({member.mtime for member in files}) == 1

@@ -244,9 +244,9 @@ def test_an_interrupted_npm_ci_is_repeated(tmp_path):
 
 
 @pytest.mark.full
-def test_hosted_workflow():
+def test_hosted_workflows():
     path = find_programs("actionlint", ["actionlint"], ["actionlint"])
-    done = run("actionlint", TOP / ".github/workflows/ci.yml",
+    done = run("actionlint", *TOP.glob(".github/workflows/*.yml"),
                env={"PATH": path})
     assert done.returncode == 0, done.stdout + done.stderr
 

@@ -11,15 +11,39 @@ findings_of(const struct verdict_node *node, const char *kind)
                       finding_is_note(kind) ? "notes" : "findings");
 }
 
-bool
-advice_is_reported(const struct verdict_node *node, const char *kind,
-                   const char *text)
+static bool
+has_same_classes(struct datum one, struct datum other)
 {
-    struct datum findings = findings_of(node, kind);
-    size_t i;
+    one = datum_find(one, "failing");
+    other = datum_find(other, "failing");
+    if (datum_count(one) != datum_count(other)) return false;
+    for (size_t i = 0; i < datum_count(one); i++) {
+        if (strcmp(one.reader->text(datum_at(one, i).value),
+                   other.reader->text(datum_at(other, i).value)) != 0)
+            return false;
+    }
+    return true;
+}
 
-    for (i = 0; i < datum_count(findings); i++)
-        if (datum_is(datum_at(findings, i), "text", text)) return true;
+/* Two releases may word one outage differently, which must not look like a
+ * partition. Other findings quote values that only their texts have. */
+static bool
+is_same(struct datum one, struct datum other)
+{
+    if (!datum_is(one, "kind", "failing") || datum_int(one, "slots") == 0)
+        return datum_is(other, "text", datum_text(one, "text"));
+    return strcmp(reported_code_name(one), reported_code_name(other)) == 0 &&
+           datum_int(one, "slots") == datum_int(other, "slots") &&
+           has_same_classes(one, other);
+}
+
+bool
+advice_is_reported(const struct verdict_node *node, struct datum finding)
+{
+    struct datum findings = findings_of(node, datum_text(finding, "kind"));
+
+    for (size_t i = 0; i < datum_count(findings); i++)
+        if (is_same(finding, datum_at(findings, i))) return true;
     return false;
 }
 
@@ -33,16 +57,17 @@ is_of_setup(const char *kind)
 
 /* Append "At a, b: " unless every node that has findings reports this one. */
 static void
-put_viewpoint(const struct verdict_input *input, const char *kind,
-              const char *text, struct buf *out)
+put_viewpoint(const struct verdict_input *input, struct datum finding,
+              struct buf *out)
 {
+    const char *kind = datum_text(finding, "kind");
     uint32_t count = 0, others = 0, i;
     size_t start = out->used;
 
     for (i = 0; i < input->count; i++) {
         const struct verdict_node *node = &input->nodes[i];
 
-        if (!advice_is_reported(node, kind, text))
+        if (!advice_is_reported(node, finding))
             others +=
                 findings_of(node, kind).value != NULL &&
                 (is_of_setup(kind) || !datum_bool(node->answer, "loading"));
@@ -58,11 +83,10 @@ put_viewpoint(const struct verdict_input *input, const char *kind,
 
 static bool
 is_reported_before(const struct verdict_input *input,
-                   const struct verdict_node *node, const char *kind,
-                   const char *text)
+                   const struct verdict_node *node, struct datum finding)
 {
     while (node > input->nodes)
-        if (advice_is_reported(--node, kind, text)) return true;
+        if (advice_is_reported(--node, finding)) return true;
     return false;
 }
 
@@ -116,14 +140,16 @@ put_finding(const struct verdict_input *input, const struct advice_sink *sink,
 {
     const char *kind = datum_text(finding, "kind");
     struct datum named = datum_find(finding, "nodes");
-    bool is_of_reporters = datum_count(named) == 0 && is_of_setup(kind);
+    struct reported reported = reported_finding(finding);
+    bool is_implied = datum_count(named) == 0 && is_of_setup(kind);
     struct buf numbers = {0};
 
     for (size_t i = 0; i < datum_count(named); i++)
         add_number(&numbers, named.reader->number(datum_at(named, i).value));
-    for (uint32_t i = 0; is_of_reporters && i < input->count; i++) {
-        if (advice_is_reported(&input->nodes[i], kind,
-                               datum_text(finding, "text")))
+    for (uint32_t i = 0; is_implied && i < input->count; i++) {
+        if (reported.address.size > 0
+                ? reported_cannot_dial(&reported, input->nodes[i].row)
+                : advice_is_reported(&input->nodes[i], finding))
             add_number(&numbers, datum_int(input->nodes[i].row, "number"));
     }
     give(sink,
@@ -148,17 +174,16 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
         if (!is_from_all && !datum_bool(node->row, "self")) continue;
         for (i = 0; i < datum_count(findings_of(node, kind)); i++) {
             struct datum finding = datum_at(findings_of(node, kind), i);
-            const char *text = datum_text(finding, "text");
 
             if (!datum_is(finding, "kind", kind) ||
                 is_explained_otherwise(input, finding) ||
-                (is_from_all && is_reported_before(input, node, kind, text)))
+                (is_from_all && is_reported_before(input, node, finding)))
                 continue;
             line.used = 0;
             if (is_from_all && strcmp(kind, "full") != 0 &&
                 strcmp(kind, "sick") != 0)
-                put_viewpoint(input, kind, text, &line);
-            buf_must_printf(&line, "%s", text);
+                put_viewpoint(input, finding, &line);
+            buf_must_printf(&line, "%s", datum_text(finding, "text"));
             put_finding(input, sink, finding, buf_bytes(&line));
         }
     }

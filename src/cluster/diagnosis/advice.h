@@ -33,8 +33,7 @@ void advice_report(const struct verdict_input *input,
 /* Report the notes, which are not among the findings. */
 void advice_report_notes(const struct verdict_input *input,
                          const struct advice_sink *sink);
-/* Return true if the node has a finding or note with this text. */
-bool advice_is_reported(const struct verdict_node *node, const char *kind,
-                        const char *text);
+/* Return true if the node reports this finding or note too. */
+bool advice_is_reported(const struct verdict_node *node, struct datum finding);
 
 #endif

@@ -665,6 +665,24 @@ check_quorums(struct writer *writer)
     writer_emit(writer, FINDING_LOCKS_UNSAFE, 0, slots);
 }
 
+static void
+check_rows(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+
+    if (input->row_limit == 0 || input->row_count < input->row_limit / 4 * 3)
+        return;
+    buf_must_printf(
+        &writer->text,
+        "Present and removed members take %u of the member table's %u rows. No "
+        "node can "
+        "join when it is full. The ring frees removed members' rows "
+        "once the upgrade is finalized and every member is up. See:",
+        input->row_count, input->row_limit);
+    buf_must_printf(&writer->command, "kula-ctl upgrade status");
+    writer_emit(writer, FINDING_MEMBER_TABLE_FILLING, 0, 0);
+}
+
 /* ---- racks ---- */
 
 static bool
@@ -917,6 +935,7 @@ diagnosis_run(const struct diagnosis_input *input,
     }
     check_clocks(&writer);
     check_quorums(&writer);
+    check_rows(&writer);
     diagnosis_check_racks(input, sink);
     if (writer_count_members(input, is_owner) < 2 ||
         writer_count_members(input, is_unsteady) > 0)

@@ -36,6 +36,7 @@ struct diagnosis_input {
     const struct ring_replicas *replicas;
     const struct diagnosis_member *members; /* in the order to list them */
     uint32_t member_count;
+    uint32_t row_count, row_limit; /* of members, including removed ones */
     struct impact_quorums quorums;
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;

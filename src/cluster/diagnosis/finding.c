@@ -51,3 +51,17 @@ finding_is_note(const char *kind)
 {
     return strcmp(kind, "note") == 0;
 }
+
+const char *
+finding_refusal_name(enum refusal refusal)
+{
+    static const char *const names[] = {
+        [REFUSAL_NONE] = "",
+        [REFUSAL_MEMORY] = "memory",
+        [REFUSAL_TIER] = "tier",
+        [REFUSAL_DISK] = "disk",
+        [REFUSAL_OWNER] = "other-owner",
+    };
+
+    return names[refusal];
+}

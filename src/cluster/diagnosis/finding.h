@@ -49,5 +49,7 @@ const char *finding_kind(enum finding_code code);
 /* Return the code with this name, or FINDING_UNKNOWN. */
 enum finding_code finding_find(const char *name);
 bool finding_is_note(const char *kind);
+/* Its name in JSON, which never changes; "" for REFUSAL_NONE. */
+const char *finding_refusal_name(enum refusal refusal);
 
 #endif

@@ -47,6 +47,7 @@
     X(NODE_VITAL, "node-vital", "warning")                                     \
     X(RACK_VITAL, "rack-vital", "warning")                                     \
     X(OWNER_SMALL, "owner-small", "warning")                                   \
+    X(MEMBER_TABLE_FILLING, "member-table-filling", "warning")                 \
     X(EVICTION_PREFIX, "eviction-prefix", "warning")                           \
     X(EVICTION_RULES_DIFFER, "eviction-rules-differ", "warning")               \
     X(SETTINGS_DIFFER, "settings-differ", "warning")                           \

@@ -141,7 +141,8 @@ worst_finding(const struct verdict_input *input)
 
 /* In a partition, commands fail only on one side. */
 static void
-put_side(const struct verdict_input *input, const char *text, struct buf *out)
+put_side(const struct verdict_input *input, struct datum finding,
+         struct buf *out)
 {
     struct group group = {0};
     bool has_others = false;
@@ -149,7 +150,7 @@ put_side(const struct verdict_input *input, const char *text, struct buf *out)
     for (uint32_t i = 0; i < input->count; i++) {
         const struct verdict_node *node = &input->nodes[i];
 
-        if (advice_is_reported(node, "failing", text))
+        if (advice_is_reported(node, finding))
             group_add(&group, node);
         else if (node->answer.value != NULL)
             has_others |= !datum_bool(node->answer, "loading");
@@ -169,8 +170,7 @@ put_impact(const struct verdict_input *input, struct buf *out)
     if (summary.size < 2 || weight_of(finding) == WEIGHT_UNSAID) return;
     buf_must_add(out, summary.data, summary.size);
     if (summary.data[1] >= 'a') out->data[0] |= 'a' - 'A';
-    if (datum_is(finding, "kind", "failing"))
-        put_side(input, datum_text(finding, "text"), out);
+    if (datum_is(finding, "kind", "failing")) put_side(input, finding, out);
     buf_must_printf(out, "; ");
 }
 

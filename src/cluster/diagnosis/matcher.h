@@ -18,11 +18,10 @@ struct reported {
     struct bytes summary, address; /* borrowed; see struct finding */
 };
 
-/* A finding that decides nothing gets FINDING_UNKNOWN. */
+/* A text that fits no pattern gets FINDING_UNKNOWN. */
 struct reported matcher_finding(const char *kind, const char *text,
                                 int64_t slots);
-/* `why` is the field refuses_writes, which has no code in any release. So the
- * patterns must also fit cmd_refuses_writes(). */
+/* `why` is the field refuses_writes. */
 enum refusal matcher_refusal(const char *why);
 
 /* These take the error of a connection, which may quote OpenSSL. */

@@ -41,5 +41,8 @@ reported_cannot_dial(const struct reported *reported, struct datum row)
 enum refusal
 reported_refusal(struct datum status)
 {
+    for (enum refusal one = REFUSAL_MEMORY; one <= REFUSAL_OWNER; one++)
+        if (datum_is(status, "refusal_code", finding_refusal_name(one)))
+            return one;
     return matcher_refusal(datum_text(status, "refuses_writes"));
 }

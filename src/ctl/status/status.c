@@ -317,6 +317,9 @@ json_node(const struct status *status, const struct gathered *node,
              value_int(node->answer, "max_memory_bytes"));
     json_text(json, "refuses_writes",
               value_text(node->answer, "refuses_writes"));
+    json_text(
+        json, "refusal_code",
+        finding_refusal_name(reported_refusal(value_datum(node->answer))));
     json_text(json, "version", value_text(row, "version"));
     json_text(json, "ring_file", value_text(row, "ring_file"));
     status_vitals_write_json(node, json);

@@ -214,6 +214,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     lock_take(ring_lock(ring));
     replicas = *ring_replicas(ring);
     members = collect_members(ring, input);
+    input->row_count = members_count(ring_members(ring));
+    input->row_limit = MEMBER_MAX;
     lock_drop(ring_lock(ring));
     for (i = 0; i < input->member_count; i++)
         members[i].is_awaited =

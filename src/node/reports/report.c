@@ -938,7 +938,7 @@ info_tombstones(struct report *report)
     struct shed_stats stats = shed_stats(report->call->store);
 
     line(report, "tombstone_bytes", stats.dead_bytes + stats.receipt_bytes);
-    line(report, "element_stamp_bytes", stats.shield_bytes);
+    line(report, "element_stamp_bytes", stats.mark_bytes);
     line(report, "tombstones_shed", stats.shed_count);
     line(report, "late_writes_evicted", stats.late_evicted);
     line(report, "late_writes_kept", stats.late_kept);

@@ -109,6 +109,64 @@ CASE(codes, the_texts_of_release_0_9_still_decide)
     cr_assert(matcher_refusal("Input/output error") == REFUSAL_DISK);
 }
 
+CASE(codes, a_refusal_is_judged_by_its_code)
+{
+    json_t *overview = json_pack(
+        "{s:{s:s,s:s,s:[{s:i,s:b,s:s,s:s}]}}", "status", "refuses_writes",
+        "Reworded", "refusal_code", "memory", "nodes", "number", 1, "self",
+        true, "health", "up", "phase", "normal");
+    const char *headline;
+
+    health_add(overview);
+    cr_assert_eq(
+        json_unpack(overview, "{s:{s:s}}", "health", "headline", &headline), 0);
+    cr_assert(strstr(headline, "Reworded is reached") != NULL, "%s", headline);
+    json_decref(overview);
+}
+
+static json_t *
+failing(json_t *finding, const char *class_name)
+{
+    json_object_set_new(finding, "slots", json_integer(1));
+    json_object_set_new(finding, "failing", json_pack("[s]", class_name));
+    return finding;
+}
+
+/* Return the number of lines for the findings of two nodes. */
+static size_t
+count_merged(json_t *first, json_t *second)
+{
+    json_t *overview =
+        json_pack("{s:{s:[o],s:[{s:i,s:b,s:s},{s:i,s:s}]},s:[{s:i,s:{s:[o]}}]}",
+                  "status", "findings", first, "nodes", "number", 1, "self",
+                  true, "health", "up", "number", 2, "health", "up", "nodes",
+                  "number", 2, "status", "findings", second);
+    size_t count;
+
+    health_add(overview);
+    count = json_array_size(
+        json_object_get(json_object_get(overview, "health"), "findings"));
+    json_decref(overview);
+    return count;
+}
+
+CASE(codes, one_outage_in_two_wordings_is_one_line)
+{
+    const char *old = "Reads fail on all keys.";
+
+    cr_assert_eq(count_merged(failing(coded(FINDING_COMMANDS_FAIL, "Reworded."),
+                                      "reads"),
+                              failing(uncoded("failing", old), "reads")),
+                 1);
+    cr_assert_eq(count_merged(failing(coded(FINDING_COMMANDS_FAIL, "Reworded."),
+                                      "blind-writes"),
+                              failing(uncoded("failing", old), "reads")),
+                 2);
+    cr_assert_eq(count_merged(coded(FINDING_LINE_REFUSED, "One line."),
+                              coded(FINDING_LINE_REFUSED, "Another line.")),
+                 2);
+}
+
 CASE(codes, the_matcher_stays_within_a_text_that_is_cut_off)
 {
     char text[] = TLS_OF_0_9("certificate has expired");

@@ -473,6 +473,18 @@ CASE(diagnosis, the_values_of_a_down_holder_are_missing)
     cr_assert(strstr(bed.report, "missing") == NULL, "%s", bed.report);
 }
 
+CASE(diagnosis, a_member_table_that_fills_up_gets_a_warning)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.input.row_limit = 4000;
+    bed.input.row_count = 2999;
+    cr_assert_str_eq(diagnose(&bed), "");
+    bed.input.row_count++;
+    expect(&bed, "take 3000 of the member table's 4000 rows");
+}
+
 static json_t *
 make_row(int number, const char *health, int hints)
 {

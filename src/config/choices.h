@@ -33,6 +33,7 @@
     X(LOG_TIME, "legacy", "iso8601", "milliseconds")                           \
     X(UNKNOWN, "stop", "warn")                                                 \
     X(QUORUM, "sloppy", "strict")                                              \
+    X(SLOPPY, "majority")                                                      \
     X(CONFLICT, "lww", "siblings")                                             \
     X(CONDITIONAL, "auto", "safe", "available")                                \
     X(SCOPE, "all", "local", "each")                                           \
@@ -96,6 +97,9 @@ enum quorum_choice { QUORUM_SLOPPY, QUORUM_STRICT };
 
 /* conflict-policy */
 enum conflict_choice { CONFLICT_LWW, CONFLICT_SIBLINGS };
+
+/* sloppy-quorum is a number of nodes, or this. */
+enum { SLOPPY_MAJORITY = -1 };
 
 /* conditional-writes: whether they need a full tenure in sloppy mode. */
 enum conditional_choice {

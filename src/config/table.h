@@ -7,7 +7,7 @@
 #include "config/settings.h"
 
 enum setting_kind {
-    KIND_INT,
+    KIND_INT, /* its choices, if it has any, are kept as -1, -2 and so on */
     KIND_BOOL,
     KIND_ENUM,    /* one of the choices; its index */
     KIND_CHOICES, /* several; bits, the first choice is 0 */

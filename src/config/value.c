@@ -55,10 +55,27 @@ in_range(struct reading *in, int64_t number)
 }
 
 static int
+find_choice(const struct setting_row *row, struct bytes name)
+{
+    int i;
+
+    for (i = 0; row->choices[i] != NULL; i++) {
+        if (bytes_is_nocase(name, row->choices[i])) return i;
+    }
+    return -1;
+}
+
+static int
 read_int(struct reading *in)
 {
+    int choice =
+        in->row->choices != NULL ? find_choice(in->row, in->args[0]) : -1;
     int64_t number;
 
+    if (choice >= 0) {
+        in->value->number = -1 - choice;
+        return ERR_OK;
+    }
     if (!number_parse_int(in->args[0], &number)) {
         return bad(in, ERR_SYNTAX,
                    "argument couldn't be parsed into an integer");
@@ -152,17 +169,6 @@ read_octal(struct reading *in)
 }
 
 /* Index of the choice, or -1. */
-static int
-find_choice(const struct setting_row *row, struct bytes name)
-{
-    int i;
-
-    for (i = 0; row->choices[i] != NULL; i++) {
-        if (bytes_is_nocase(name, row->choices[i])) return i;
-    }
-    return -1;
-}
-
 static int
 not_a_choice(struct reading *in)
 {
@@ -764,6 +770,8 @@ value_show(enum setting id, const struct value *value, struct buf *out)
         buf_must_printf(out, "%s", number ? "yes" : "no");
     } else if (row->kind == KIND_ENUM) {
         buf_must_printf(out, "%s", row->choices[number]);
+    } else if (row->kind == KIND_INT && row->choices != NULL && number < 0) {
+        buf_must_printf(out, "%s", row->choices[-1 - number]);
     } else if (row->kind == KIND_CHOICES) {
         show_choices(row, number, out);
     } else if (row->kind == KIND_EVENTS) {

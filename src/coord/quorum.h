@@ -50,6 +50,9 @@ bool quorum_needs_no_copy(const struct cmd_call *call);
 /* List the slot's usable stand-ins in order, this node included. */
 uint32_t quorum_standins(const struct coord *coord, uint32_t slot,
                          uint16_t *out, uint32_t room);
+/* Return false if `sloppy-quorum majority` lacks nodes. Unlike is_outnumbered,
+ * this counts only links that coord_link_confirm() accepts. */
+bool quorum_confirm_majority(struct coord *coord);
 
 /* Return false if the failure detector has given up on the member. */
 bool quorum_is_survivor(const struct coord *coord, uint32_t number);

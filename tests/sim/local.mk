@@ -78,6 +78,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_log_lines.c \
 	tests/sim/stories/ring_stories_nodes.c \
 	tests/sim/stories/ring_stories_outages.c \
+	tests/sim/stories/ring_stories_outnumbered.c \
 	tests/sim/stories/ring_stories_partitions.c \
 	tests/sim/stories/ring_stories_permit.c \
 	tests/sim/stories/ring_stories_placement.c \

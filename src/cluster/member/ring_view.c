@@ -43,6 +43,20 @@ ring_view_least_w(const struct ring_view *view)
     return sloppy != 0 && sloppy < w ? sloppy : w;
 }
 
+/* A member keeps the data centre with which it entered the map. */
+bool
+ring_view_is_local_owner(const struct ring_view *view, uint32_t number)
+{
+    const struct ring_map *map = ring_view_map(view);
+
+    if (map == NULL || !ring_map_has_member(map, number) ||
+        ring_map_owned(map, number) == 0)
+        return false;
+    return ring_map_dc(map, number) == (ring_map_has_member(map, view->self)
+                                            ? ring_map_dc(map, view->self)
+                                            : ring_view_dc(view, view->self));
+}
+
 uint32_t
 ring_view_cap(uint32_t quorum, const struct ring_list *list)
 {

@@ -49,6 +49,10 @@ struct ring_view {
     _Atomic uint32_t read_quorum, write_quorum;
     /* sloppy-quorum, or 0; and the same unless the ring's R or W is explicit */
     _Atomic uint8_t sloppy_quorum, sloppy_r, sloppy_w;
+    /* With `sloppy-quorum majority`, those are 0. Sloppy service then needs so
+     * many of the nodes for which ring_view_is_local_owner() holds. */
+    _Atomic uint32_t sloppy_majority;
+    _Atomic bool is_outnumbered; /* it reached fewer at the last tick */
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 below level 6 or if read-quorum is set above 1 */
@@ -96,6 +100,8 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
 uint8_t ring_view_as_set(const struct ring_view *view, uint32_t owners);
 /* Return the fewest nodes that can take a write with the ring's settings. */
 uint32_t ring_view_least_w(const struct ring_view *view);
+/* Return true if the member owns slots, and is in this node's data centre. */
+bool ring_view_is_local_owner(const struct ring_view *view, uint32_t number);
 /* Cap a quorum at the number of owners. */
 uint32_t ring_view_cap(uint32_t quorum, const struct ring_list *list);
 /* The ring's W and R, capped likewise. */

@@ -562,10 +562,13 @@ check_quorums(struct mistakes *all, const struct settings *settings,
             settings_int(settings, ids[i]) > copies)
             add(all, FINDING_QUORUM_EXCEEDS_COPIES,
                 "%s %" PRId64
-                " exceeds the number of copies, so it acts as %u.",
-                settings_name(ids[i]), settings_int(settings, ids[i]), copies);
+                " exceeds the number of copies, so it acts as %u.%s",
+                settings_name(ids[i]), settings_int(settings, ids[i]), copies,
+                ids[i] == SETTING_SLOPPY_QUORUM
+                    ? " To require most nodes, set it to majority."
+                    : "");
     }
-    if (settings_int(settings, SETTING_SLOPPY_QUORUM) > 0 &&
+    if (settings_int(settings, SETTING_SLOPPY_QUORUM) != 0 &&
         settings_int(settings, SETTING_QUORUM_MODE) == QUORUM_STRICT)
         add(all, FINDING_SLOPPY_QUORUM_UNUSED,
             "With quorum-mode strict, sloppy-quorum applies only to prefixes "

@@ -57,6 +57,7 @@ struct use {
     int64_t floor_ms;
     int64_t deleted; /* before this command */
     bool was_absent; /* likewise; only the writer knows */
+    bool is_barred;  /* by sloppy-quorum majority, until the outage ends */
 };
 
 struct command {
@@ -119,6 +120,33 @@ name_of(const struct reg *reg, char name[NAME_BYTES])
     return name;
 }
 
+static bool
+reaches_quorum(const struct caller *client, const struct reg *reg)
+{
+    const struct ordered_world *world = client->all->world;
+    uint32_t reached = client->all->outage.reached[client->node], owners = 0;
+    char name[NAME_BYTES];
+    struct store_key key = store_key(sim_store(world->sim, client->node), 0,
+                                     bytes_str(name_of(reg, name)));
+    const struct ring_list *list = ring_map_list(
+        ring_view_map(sim_ring_view(world->sim, client->node)), key.slot);
+
+    for (uint32_t node = 0; node < world->nodes; node++)
+        owners += (reached >> node & 1) &&
+                  ring_list_owns(list, ordered_number(world, node));
+    return owners > world->ring.replicas / 2;
+}
+
+static bool
+is_outnumbered(const struct caller *client)
+{
+    const struct outage *outage = &client->all->outage;
+
+    return outage->needs_majority &&
+           2 * (uint32_t)__builtin_popcount(outage->reached[client->node]) <=
+               client->all->world->nodes;
+}
+
 /* ---- Requests ---- */
 
 static struct command *
@@ -137,9 +165,13 @@ add_use(struct caller *client, struct command *command, struct reg *reg)
     char name[NAME_BYTES];
 
     reg->sent += command->kind != READ;
-    *use =
-        (struct use){reg, command->kind == READ ? reg->floor : reg->sent,
-                     reg->floor_ms, reg->deleted, reg->floor <= reg->deleted};
+    *use = (struct use){
+        .reg = reg,
+        .version = command->kind == READ ? reg->floor : reg->sent,
+        .floor_ms = reg->floor_ms,
+        .deleted = reg->deleted,
+        .was_absent = reg->floor <= reg->deleted,
+        .is_barred = is_outnumbered(client) && !reaches_quorum(client, reg)};
     buf_must_printf(&client->out, " %s%s", name_of(reg, name),
                     is_hash(reg) ? " field" : "");
     if (command->kind == DELETE) reg->deleted = reg->sent;
@@ -403,7 +435,7 @@ take_error(struct caller *client, const struct command *command,
     bool needs_no_owner = (command->kind == WRITE || command->kind == DELETE) &&
                           !is_hash(command->uses[0].reg);
     bool is_served = !all->world->ring.is_strict && is_past_the_wait(client) &&
-                     needs_no_owner &&
+                     needs_no_owner && !is_outnumbered(client) &&
                      __builtin_popcount(all->outage.reached[client->node]) > 1;
 
     is_served |= all->outage.serves_alone && is_past_the_wait(client) &&
@@ -438,6 +470,25 @@ check_delay(struct caller *client)
                      client->node,
                      (long long)(client->sent_ms - outage->start_ms),
                      (long long)(now_ms - client->sent_ms));
+}
+
+/* A read lease may outlast the start of an outage. */
+static void
+check_barred(struct caller *client, const struct command *command)
+{
+    struct ordered_world *world = client->all->world;
+    const struct outage *outage = &client->all->outage;
+
+    if (client->sent_ms < outage->start_ms + PROMPT_MS ||
+        sim_now_ms(world->sim) >= outage->end_ms)
+        return;
+    for (uint32_t i = 0; i < command->use_count; i++) {
+        if (command->uses[i].is_barred)
+            ordered_fail(world,
+                         "node %u served a request of kind %d without a quorum "
+                         "or a majority",
+                         client->node, command->kind);
+    }
 }
 
 static void
@@ -560,6 +611,7 @@ take_command(struct caller *client)
     if (*error != '\0') {
         take_error(client, command, error);
     } else {
+        check_barred(client, command);
         take_reply(client, command, text.data);
     }
     buf_deinit(&text);
@@ -619,23 +671,6 @@ void
 outage_clients_pace(struct outage_clients *all, uint32_t think_ms)
 {
     all->think_ms = think_ms;
-}
-
-static bool
-reaches_quorum(const struct caller *client, const struct reg *reg)
-{
-    const struct ordered_world *world = client->all->world;
-    uint32_t reached = client->all->outage.reached[client->node], owners = 0;
-    char name[NAME_BYTES];
-    struct store_key key = store_key(sim_store(world->sim, client->node), 0,
-                                     bytes_str(name_of(reg, name)));
-    const struct ring_list *list = ring_map_list(
-        ring_view_map(sim_ring_view(world->sim, client->node)), key.slot);
-
-    for (uint32_t node = 0; node < world->nodes; node++)
-        owners += (reached >> node & 1) &&
-                  ring_list_owns(list, ordered_number(world, node));
-    return owners > world->ring.replicas / 2;
 }
 
 void

@@ -14,6 +14,8 @@
  *   - From OUTAGE_SLOPPY_MS on, every reply is prompt, and a SET succeeds in
  *     sloppy mode wherever two nodes reach each other. With sloppy-quorum 1,
  *     all but conditional writes succeed at any node.
+ *   - With sloppy-quorum majority, that SET needs more than half of the nodes.
+ *     Any other side serves no key of which it lacks a quorum of owners.
  *   - No command fails from OUTAGE_RECOVERY_MS after the outage.
  */
 #ifndef SIM_OUTAGE_CLIENTS_H
@@ -25,10 +27,11 @@ enum { OUTAGE_SLOPPY_MS = 4000, OUTAGE_RECOVERY_MS = 4000 };
 
 struct outage {
     int64_t start_ms;
-    int64_t end_ms;    /* the first node or link returns */
-    int64_t healed_ms; /* the last one does */
-    uint32_t frozen;   /* a bit for each node */
-    bool serves_alone; /* sloppy-quorum 1, and every node is an owner */
+    int64_t end_ms;      /* the first node or link returns */
+    int64_t healed_ms;   /* the last one does */
+    uint32_t frozen;     /* a bit for each node */
+    bool serves_alone;   /* sloppy-quorum 1, and every node is an owner */
+    bool needs_majority; /* sloppy-quorum majority */
     /* The nodes that each one reaches throughout, itself included. */
     uint32_t reached[ORDERED_NODES_MAX];
 };

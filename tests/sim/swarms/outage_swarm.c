@@ -1,12 +1,15 @@
 /*
  * outage_swarm.c - any nodes are cut off or frozen, with default settings.
  *
- *     outage_swarm [--seed N] [--count N] [--long 1 | --lone 1] [--noisy 1]
+ *     outage_swarm [--seed N] [--count N] [--noisy 1]
+ *                  [--long 1 | --lone 1 | --majority 1]
  *
  * Outages last up to two seconds, and may only delay clients. Besides those of
  * outage_clients.h, even seeds have the clients of ordered_swarm, and odd ones
  * those of lease_swarm. With --long, outages last 4 to 20 s. So they do with
  * --lone, in rings of two and three with sloppy-quorum 1 and outage_rivals.h.
+ * --majority has four to nine nodes with sloppy-quorum majority, and long
+ * outages in three of four seeds.
  *
  * Without arguments, it runs a few seeds of each kind.
  */
@@ -46,13 +49,13 @@ enum fault {
     FAULTS
 };
 
-enum mode { SHORT, LONG, LONE };
+enum mode { SHORT, LONG, LONE, MAJORITY };
 
 struct run {
     struct ordered_world world;
     struct outage_clients *clients;
     struct lease_clients readers;
-    bool is_noisy, is_lone;
+    bool is_noisy, is_lone, needs_majority;
 };
 
 static char replay[96];
@@ -99,7 +102,7 @@ choose_faults(struct run *run, enum fault fault, struct outage *outage)
 {
     uint32_t side = some_nodes(run), other = some_nodes(run);
 
-    if (fault == ZONE) side = 011U << roll(run, 3) & all_nodes(run);
+    if (fault == ZONE) side = 0111U << roll(run, 3) & all_nodes(run);
     if (fault == FREEZE || fault == BOTH)
         outage->frozen = roll(run, 16) == 0 ? all_nodes(run) : other;
     for (uint32_t i = 0; i < run->world.nodes; i++) {
@@ -187,6 +190,7 @@ run_long_outage(struct run *run)
     outage.healed_ms =
         outage.end_ms + (roll(run, 2) ? roll(run, STAGGER_MS) : 0);
     outage.serves_alone = run->is_lone;
+    outage.needs_majority = run->needs_majority;
     start_outage(run, roll(run, ONE_WAY), &outage);
     outage_clients_expect(run->clients, &outage);
     set_busy(run, false);
@@ -230,9 +234,12 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
     const struct sim_log log = {.policy = (enum log_policy)(seed / 7 % 3),
                                 .segment_bytes = 128 * 1024,
                                 .task_most_ms = 3};
-    static const char *const options[] = {"", " --long 1", " --lone 1"};
-    bool is_long = mode != SHORT;
-    struct run run = {.is_noisy = is_noisy, .is_lone = mode == LONE};
+    static const char *const options[] = {"", " --long 1", " --lone 1",
+                                          " --majority 1"};
+    bool is_long = mode == MAJORITY ? seed / 2 % 4 != 0 : mode != SHORT;
+    struct run run = {.is_noisy = is_noisy,
+                      .is_lone = mode == LONE,
+                      .needs_majority = mode == MAJORITY};
     struct ordered_world *world = &run.world;
 
     (void)snprintf(replay, sizeof(replay),
@@ -253,6 +260,10 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
         world->ring.replicas = seed % 4 == 0 ? 2 : 3;
         world->ring.is_strict = false;
     }
+    if (run.needs_majority) {
+        world->nodes = 4 + (uint32_t)((seed + seed / 6) % 6);
+        world->ring.is_strict = false;
+    }
     ordered_start(world, seed, 1 + (uint32_t)(seed / 3 % 2), world->nodes,
                   is_noisy);
     ordered_live(world, LEASE_COUNTERS);
@@ -260,6 +271,8 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
         sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "1");
         (void)sim_run_for(world->sim, CALM_MS);
     }
+    if (run.needs_majority)
+        sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "majority");
     run_outages(&run, is_long, seed % 2 == 1);
     PLAIN_CHECK(tally, world->failure[0] == '\0', "%s\n%s", world->failure,
                 replay);
@@ -276,9 +289,10 @@ main(int argc, char **argv)
     uint64_t first = plain_option(argc, argv, "--seed", 1);
     uint64_t end =
         first + plain_option(argc, argv, "--count", SCALED(DEFAULT_SEEDS, 2));
-    enum mode mode = plain_option(argc, argv, "--lone", 0)   ? LONE
-                     : plain_option(argc, argv, "--long", 0) ? LONG
-                                                             : SHORT;
+    enum mode mode = plain_option(argc, argv, "--lone", 0)       ? LONE
+                     : plain_option(argc, argv, "--long", 0)     ? LONG
+                     : plain_option(argc, argv, "--majority", 0) ? MAJORITY
+                                                                 : SHORT;
     bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
     struct ordered_world totals = {0};
     struct plain tally = {0};
@@ -291,6 +305,7 @@ main(int argc, char **argv)
         if (argc > 1) continue;
         run_seed(&tally, seed, LONG, is_noisy, &totals);
         run_seed(&tally, seed, LONE, is_noisy, &totals);
+        run_seed(&tally, seed, MAJORITY, is_noisy, &totals);
     }
     printf("%llu requests, %llu of them failed; the longest took %lld ms\n",
            (unsigned long long)totals.replies,

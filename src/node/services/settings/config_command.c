@@ -136,6 +136,10 @@ prepare(const struct cmd_shared *shared, struct bytes name,
                "which decides how many copies a write needs";
     if (id == SETTING_SLOPPY_QUORUM && !cmd_has_level(shared, FEATURE_LEVEL_8))
         return "it needs feature level 8; run kula-ctl upgrade finalize";
+    if (id == SETTING_SLOPPY_QUORUM && value != NULL &&
+        bytes_is_nocase(*value, "majority") &&
+        !cmd_has_level(shared, FEATURE_LEVEL_12))
+        return "majority needs feature level 12; run kula-ctl upgrade finalize";
     if (id == SETTING_ONLY_HOME_VOTES && value != NULL &&
         !bytes_equal(*value, BYTES_LIT("no")) &&
         !cmd_has_level(shared, FEATURE_LEVEL_11))

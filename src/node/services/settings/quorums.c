@@ -59,14 +59,23 @@ quorums_apply_lease(struct ring *ring)
                        : 0);
 }
 
+bool
+quorums_need_majority(const struct ring *ring)
+{
+    return ring_setting(ring, SETTING_SLOPPY_QUORUM) == SLOPPY_MAJORITY &&
+           cmd_has_level(ring_shared(ring), FEATURE_LEVEL_12);
+}
+
 /* Whoever has asked for a number of copies still gets them. */
 static void
 apply_sloppy(struct ring *ring)
 {
     const struct cmd_shared *shared = ring_shared(ring);
-    uint8_t nodes = shared->feature_level >= FEATURE_LEVEL_8
-                        ? (uint8_t)ring_setting(ring, SETTING_SLOPPY_QUORUM)
-                        : 0;
+    int64_t value = ring_setting(ring, SETTING_SLOPPY_QUORUM);
+    uint8_t nodes =
+        shared->feature_level >= FEATURE_LEVEL_8 && value != SLOPPY_MAJORITY
+            ? (uint8_t)value
+            : 0;
     bool has_r = !settings_is_derived(shared->settings, SETTING_READ_QUORUM);
     bool has_w = !settings_is_derived(shared->settings, SETTING_WRITE_QUORUM) ||
                  ring_setting(ring, SETTING_MIN_REPLICAS_TO_WRITE) >= nodes;

@@ -25,6 +25,8 @@ uint32_t quorums_w_with(const struct ring *ring,
 /* Return true if only one side of a partition accepts conditional writes in
  * sloppy mode, with N = `copies`. */
 bool quorums_are_safe(const struct ring *ring, uint32_t copies);
+/* Return true if `sloppy-quorum majority` is in effect. */
+bool quorums_need_majority(const struct ring *ring);
 /* Put the settings and ring_majority() in force. Call on worker 0. */
 void quorums_apply(struct ring *ring);
 /* Likewise, with a new ring_view.auto_copies. */

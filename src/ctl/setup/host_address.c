@@ -1,6 +1,5 @@
 #include "ctl/setup/host_address.h"
 
-#include "base/err.h"
 #include "system/os/net/socket.h"
 #include "system/server/seeds.h"
 
@@ -146,17 +145,12 @@ host_address_check_bus(const struct settings *settings, const char *address,
                        char why[HOST_ADDRESS_WHY_BYTES])
 {
     int64_t port = settings_int(settings, SETTING_BUS_PORT);
-    struct member_config config = {0};
-    struct buf line = {0};
-    uint16_t wanted = 0;
+    struct member_config config = seeds_of(settings);
+    uint16_t wanted;
 
     if (port == 0) port = settings_main_port(settings) + BUS_PORT_ABOVE;
-    settings_show(settings, SETTING_RING_SEEDS, &line);
-    if (seeds_parse(buf_bytes(&line), &config, why) == ERR_OK) {
-        wanted = find_other_port(&config, address, port);
-        if (wanted == 0) wanted = find_other_port(&config, NULL, port);
-    }
-    buf_deinit(&line);
+    wanted = find_other_port(&config, address, port);
+    if (wanted == 0) wanted = find_other_port(&config, NULL, port);
     (void)snprintf(why, HOST_ADDRESS_WHY_BYTES,
                    "the node's bus would be on port %d, but ring-seeds names "
                    "port %u. Set 'bus-port %u' in the ring file.",

@@ -1,6 +1,5 @@
 #include "ctl/setup/ring_copy.h"
 
-#include "base/err.h"
 #include "base/memory.h"
 #include "config/line.h"
 #include "config/text_file.h"
@@ -28,16 +27,11 @@ read_text(const char *path, struct buf *text)
 static void
 take_seeds(struct ring_copy *ring)
 {
-    struct member_config config = {0};
-    struct buf line = {0};
-    char why[256];
+    struct member_config config = seeds_of(ring->settings);
 
-    settings_show(ring->settings, SETTING_RING_SEEDS, &line);
-    if (seeds_parse(buf_bytes(&line), &config, why) == ERR_OK)
-        ring->seed_count = config.seed_count;
+    ring->seed_count = config.seed_count;
     for (uint32_t i = 0; i < ring->seed_count; i++)
         memcpy(ring->seeds[i], config.seeds[i].host, sizeof(ring->seeds[i]));
-    buf_deinit(&line);
 }
 
 int

@@ -1,6 +1,5 @@
 #include "system/server/node_certificate.h"
 
-#include "base/err.h"
 #include "config/ring_file.h"
 #include "system/os/net/socket.h"
 #include "system/server/seeds.h"
@@ -39,13 +38,8 @@ static void
 add_seed_names(struct node_certificate *certificate,
                const struct settings *settings)
 {
-    struct member_config config = {0};
-    struct buf line = {0};
-    char why[256];
+    struct member_config config = seeds_of(settings);
 
-    settings_show(settings, SETTING_RING_SEEDS, &line);
-    if (seeds_parse(buf_bytes(&line), &config, why) != ERR_OK)
-        config.seed_count = 0;
     for (uint32_t i = 0; i < config.seed_count; i++) {
         const char *host = config.seeds[i].host;
         union socket_end end;
@@ -54,7 +48,6 @@ add_seed_names(struct node_certificate *certificate,
             authority_permits(certificate->authority, bytes_str(host)))
             add_once(&certificate->names, bytes_str(host));
     }
-    buf_deinit(&line);
 }
 
 /* One forbidden name would make clients refuse the whole certificate. */

@@ -95,3 +95,17 @@ seeds_parse(struct bytes line, struct member_config *config, char why[256])
         config->seed_count++;
     }
 }
+
+struct member_config
+seeds_of(const struct settings *settings)
+{
+    struct member_config config = {0};
+    struct buf line = {0};
+    char why[256];
+
+    settings_show(settings, SETTING_RING_SEEDS, &line);
+    if (seeds_parse(buf_bytes(&line), &config, why) != ERR_OK)
+        config.seed_count = 0;
+    buf_deinit(&line);
+    return config;
+}

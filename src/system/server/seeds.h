@@ -5,6 +5,7 @@
 #define SYSTEM_SERVER_SEEDS_H
 
 #include "cluster/member/member.h"
+#include "config/settings.h"
 
 enum { SEEDS_DEFAULT_PORT = 16379 };
 
@@ -17,5 +18,8 @@ WARN_UNUSED int seeds_parse_one(const char *word,
  * (above MEMBER_SEEDS_MAX): `why` says which. */
 WARN_UNUSED int seeds_parse(struct bytes line, struct member_config *config,
                             char why[256]);
+/* Return the seeds of `settings`, and nothing else. An invalid line has none.
+ */
+struct member_config seeds_of(const struct settings *settings);
 
 #endif

@@ -30,8 +30,8 @@ def test_a_refused_cache_clear_is_noted_with_a_cure_that_works(start_ring):
         send(node, "app", "SET job 1", "SELECT 1", "FLUSHDB")
     send(ring[1], "app", "CONFIG SET notify-keyspace-events KEA")
     flush, events = notes(ring[0])
-    assert flush.startswith("User app was refused FLUSHDB 3 times, last")
-    assert "CONFIG SET 1 time," in events and "+config" not in events
+    assert flush.startswith("User app was refused FLUSHDB (3 times, last")
+    assert "CONFIG SET (1 time," in events and "+config" not in events
     assert "Note: User app was refused" in ring[2].ctl("status").stdout
 
     ring[0].call("ACL", "SETUSER", "app", flush.split("'")[1])
@@ -55,7 +55,7 @@ def test_probes_logins_and_keys_are_not_noted(start_node):
     send(node, "app", "SELECT 2", "SELECT 2", "INFO", "DBSIZE", "TIME",
          "RANDOMKEY", "KEYS *")
     most, *others, last = notes(node)
-    assert "refused database 2 2 times" in most and len(others) == 3
+    assert "refused database 2 (2 times" in most and len(others) == 3
     assert last.endswith("ACL LOG has further refusals.")
     assert notes(node, "--user", "watcher", "-a", "secret") == []
 

@@ -138,7 +138,7 @@ put_refusal(const struct refusal *refusal, struct buf *out)
                     is_number ? "database " : "");
     for (const char *at = refusal->object; *at != '\0'; at++)
         buf_must_printf(out, "%c", *at == '|' ? ' ' : toupper(*at));
-    buf_must_printf(out, "%s %lld time%s, last %s ago. ",
+    buf_must_printf(out, "%s (%lld time%s, last %s ago). ",
                     refusal->is_database && !is_number ? " in a database" : "",
                     (long long)refusal->count, refusal->count == 1 ? "" : "s",
                     table_age(refusal->age_s).text);

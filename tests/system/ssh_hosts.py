@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import os
+import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -77,9 +78,10 @@ class SshHosts:
                 for file in files]
 
     def await_down(self, host):
-        wait_for(lambda: any(
-            host in line and " DOWN " in line for line in self.sh(
-                "kula-ctl --ring shop/ring status || true").splitlines()))
+        """Ask each other node: one that is cut off declares nobody DOWN."""
+        for other in set(self.addresses) - {host}:
+            ask = f"kula-ctl --ring shop/ring -h {other} status || true"
+            wait_for(lambda: re.search(rf"{host}:6379 +DOWN ", self.sh(ask)))
 
 
 @contextlib.contextmanager

@@ -1,8 +1,12 @@
 /*
  * A ring file with anything in it is loaded or refused. No problem quotes a
  * secret, and a file that loads does so again after a rekey has written it.
+ * Comments and line ends do not change its digest. On any of its lines,
+ * dropping a password undoes adding it.
  */
 #include "config/ring_file.h"
+#include "ctl/setup/directive.h"
+#include "ctl/setup/password.h"
 #include "system/server/ring_loader.h"
 
 #include <stdint.h>
@@ -39,13 +43,61 @@ load(struct bytes text)
 }
 
 static void
+check_digest(const struct ring_file *file)
+{
+    struct bytes rest = buf_bytes(&file->directives);
+    struct buf text = {0}, problems = {0};
+    struct ring_file again = {0};
+    struct directive line;
+
+    buf_must_printf(&text, "# A comment.\n");
+    while (directive_next(&rest, &line)) {
+        buf_must_add(&text, line.line.data, line.line.size);
+        buf_must_printf(&text, "\r\n");
+    }
+    buf_must_add(&text, file->pem.data, file->pem.used);
+    if (!ring_file_split(&again, "ring", buf_bytes(&text), &problems) ||
+        again.serial != file->serial || strcmp(again.digest, file->digest) != 0)
+        abort();
+    ring_file_deinit(&again);
+    buf_deinit(&text);
+}
+
+static void
+check_rotation(struct bytes line)
+{
+    struct bytes password = BYTES_LIT("one that no line has");
+    struct buf added = {0}, dropped = {0}, rules = {0}, rights = {0};
+    char rule[PASSWORD_RULE_ROOM];
+
+    password_rule(password, rule);
+    (void)password_copy_rights(line, &rights);
+    if (password_add(line, password, &added)) {
+        password_list(buf_bytes(&added), &rules);
+        password_drop(buf_bytes(&added), bytes_of(rule, sizeof(rule)),
+                      &dropped);
+        if (!password_is_listed(buf_bytes(&rules), rule) ||
+            !bytes_equal(buf_bytes(&dropped), line))
+            abort();
+    }
+    buf_deinit(&added);
+    buf_deinit(&dropped);
+    buf_deinit(&rules);
+    buf_deinit(&rights);
+}
+
+static void
 check_written(const struct authority *authority, struct bytes text)
 {
     struct ring_file file = {0};
     struct buf problems = {0};
     struct authority *again;
+    struct directive line;
 
     if (!ring_file_split(&file, "ring", text, &problems)) abort();
+    check_digest(&file);
+    for (text = buf_bytes(&file.directives); directive_next(&text, &line);)
+        if (directive_is_user(&line)) check_rotation(line.line);
     authority_write(authority, &file.directives);
     again = load(buf_bytes(&file.directives));
     if (again == NULL || !authority_includes(again, authority)) abort();

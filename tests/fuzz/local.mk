@@ -478,16 +478,17 @@ tests_fuzz_fuzz_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 tests_fuzz_fuzz_scan_ahead_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+ring_file_editors = src/ctl/setup/directive.o src/ctl/setup/password.o
 check_PROGRAMS += tests/fuzz/replay_ring_file
 tests_fuzz_replay_ring_file_SOURCES = \
 	tests/fuzz/fuzz_ring_file.c \
 	tests/fuzz/replay.c
 tests_fuzz_replay_ring_file_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_fuzz_replay_ring_file_LDADD = $(PLAIN_LDADD)
+tests_fuzz_replay_ring_file_LDADD = $(ring_file_editors) $(PLAIN_LDADD)
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_ring_file
 tests_fuzz_fuzz_ring_file_SOURCES = tests/fuzz/fuzz_ring_file.c
 tests_fuzz_fuzz_ring_file_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_fuzz_fuzz_ring_file_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_ring_file_LDADD = $(ring_file_editors) $(PLAIN_LDADD)
 tests_fuzz_fuzz_ring_file_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif

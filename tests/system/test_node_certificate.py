@@ -117,6 +117,12 @@ def test_a_certificate_has_the_seeds_names(file, make_node):
     assert NAME in names(node.start(env=hosts.env), file.ca)
 
 
+def test_a_core_dump_would_not_have_the_cas_key(file, make_node):
+    node = file.equip(make_node()).start()
+    with open(f"/proc/{node.process.pid}/coredump_filter") as kinds:
+        assert int(kinds.read(), 16) == 0
+
+
 def test_a_certificate_has_the_address_that_the_node_chose(file, make_node):
     node = make_node("--bus-bind", "127.0.0.7", "--bind", "127.0.0.1",
                      "127.0.0.7")

@@ -51,6 +51,7 @@
     X(EVICTION_PREFIX, "eviction-prefix", "warning")                           \
     X(EVICTION_RULES_DIFFER, "eviction-rules-differ", "warning")               \
     X(SETTINGS_DIFFER, "settings-differ", "warning")                           \
+    X(RING_FILES_DIFFER, "ring-files-differ", "warning")                       \
     /* The reporting node's clients fail, or see another ring's data */        \
     X(KEYS_PREVENT_JOIN, "keys-prevent-join", "unusable")                      \
     X(SEED_IN_OTHER_RING, "seed-in-other-ring", "unusable")                    \
@@ -87,6 +88,7 @@
     X(DEFAULT_SAVE_ENDED, "default-save-ended", "setup")                       \
     X(FILE_OVERRIDDEN, "file-overridden", "setup")                             \
     X(RELOAD_FAILED, "reload-failed", "setup")                                 \
+    X(RING_FILE_OUTDATED, "ring-file-outdated", "setup")                       \
     X(LINE_REFUSED, "line-refused", "setup")                                   \
     X(LINE_HELD, "line-held", "setup")                                         \
     X(RESTART_NEEDED, "restart-needed", "setup")                               \

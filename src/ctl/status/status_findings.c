@@ -3,6 +3,7 @@
 #include "cluster/diagnosis/advice.h"
 #include "cluster/diagnosis/finding.h"
 #include "ctl/status/status_refusals.h"
+#include "ctl/status/status_ring_files.h"
 #include "ctl/status/status_settings.h"
 #include "ctl/table.h"
 
@@ -115,10 +116,32 @@ put_settings(struct output *output)
     buf_deinit(&text);
 }
 
+/* A node's users differ from its file while others have another file. The
+ * advice to rotate their passwords would then be wrong. */
+static void
+put_unless_about_users(void *output, const struct advice *advice)
+{
+    if (finding_find(advice->code) != FINDING_USERS_DIFFER) put(output, advice);
+}
+
 static void
 put_all(const struct verdict_input *input, struct output *output)
 {
-    advice_report(input, &(struct advice_sink){put, output});
+    struct status_ring_files files =
+        status_ring_files_check(output->gather, output->ctl);
+
+    advice_report(input,
+                  &(struct advice_sink){
+                      files.is_mixed ? put_unless_about_users : put, output});
+    if (files.count > 0)
+        put(output,
+            &(struct advice){.kind = finding_kind(FINDING_RING_FILES_DIFFER),
+                             .code = finding_name(FINDING_RING_FILES_DIFFER),
+                             .nodes = files.nodes,
+                             .node_count = files.count,
+                             .text = buf_bytes(&files.warning),
+                             .command = ""});
+    status_ring_files_deinit(&files);
     put_settings(output);
 }
 

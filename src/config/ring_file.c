@@ -274,8 +274,6 @@ ring_file_adopt(struct settings *running, const struct settings *loaded)
 {
     lock_take(running->lock);
     copy_file(&running->ring_file, &loaded->ring_file);
-    memcpy(running->ring_file_digest, loaded->ring_file_digest,
-           RING_FILE_DIGEST_ROOM);
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         if (loaded->entries[id].is_from_ring_file)
             running->entries[id].is_from_ring_file = true;

@@ -33,8 +33,18 @@ reload_init(struct reload *reload, const struct options *options,
     reload->options = options;
     reload->link = link;
     reload->running = settings;
+    reload->serial.dir_fd = -1;
     reload->directory = mem_must_text(directory, strlen(directory));
     file_lines_init(&reload->lines, settings);
+}
+
+void
+reload_open(struct reload *reload, struct settings *settings, int dir_fd,
+            bool has_peers)
+{
+    limit_guard_init(&reload->limit, &reload->lines, settings, dir_fd,
+                     has_peers);
+    ring_serial_init(&reload->serial, settings, dir_fd);
 }
 
 void
@@ -198,7 +208,8 @@ apply_all(struct reload *reload, const struct settings *settings,
                                  reload->default_save == DEFAULT_SAVE_ALONE});
     struct user_list users = {0};
     struct buf secret = {0};
-    bool is_ok = acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
+    bool is_ok = ring_serial_admits(&reload->serial, settings, problems) &&
+                 acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
                  (cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ||
                   user_file_fits_level_4(&users, problems)) &&
@@ -212,6 +223,7 @@ apply_all(struct reload *reload, const struct settings *settings,
         node_adopt_users(node, &users, wall_time_ms(node));
         if (secret.used > 0)
             rotate_secret(reload, settings, node, buf_bytes(&secret));
+        ring_serial_confirm(&reload->serial, settings, node);
     }
     edits_free(edits);
     buf_deinit(&secret);
@@ -262,6 +274,7 @@ reload_report(struct reload *reload, struct node *node,
 
     if (secrets_changes(reload->link) > 0) sink->take(sink->self, &rotation);
     default_save_report(reload->default_save, reload->running, sink);
+    ring_serial_report(&reload->serial, reload->running, sink);
     file_lines_report(&reload->lines, node, sink);
 }
 

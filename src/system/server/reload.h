@@ -12,6 +12,7 @@
 #include "system/server/default_save.h"
 #include "system/server/limit_guard.h"
 #include "system/server/options.h"
+#include "system/server/ring_serial.h"
 
 struct reload {
     const struct options *options;  /* borrowed */
@@ -20,6 +21,7 @@ struct reload {
     char *directory;                /* where relative file names start */
     struct file_lines lines;
     struct limit_guard limit;
+    struct ring_serial serial;
     enum default_save default_save;
     int64_t polled_ms;
     struct buf polled_secret;
@@ -28,6 +30,10 @@ struct reload {
 /* Call it after prepare_defaults, before the directory changes. */
 void reload_init(struct reload *reload, const struct options *options,
                  const struct link_ring *link, const struct settings *settings);
+/* Read what the last run has left in the data directory, before the node is
+ * made. `dir_fd` is -1 if nothing is stored. */
+void reload_open(struct reload *reload, struct settings *settings, int dir_fd,
+                 bool has_peers);
 void reload_deinit(struct reload *reload);
 /* On worker 0: apply the edits of directives and users that can take effect
  * now, and record why the others cannot. An invalid file changes nothing. */

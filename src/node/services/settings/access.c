@@ -6,6 +6,7 @@
 #include "cluster/diagnosis/finding.h"
 #include "cluster/member/catalog.h"
 #include "config/choices.h"
+#include "config/ring_file.h"
 #include "node/services/service/api.h"
 #include "node/services/settings/events.h"
 #include "redis/command/acl/denials.h"
@@ -43,16 +44,22 @@ access_start(struct node *node, const struct node_config *config)
     memcpy(access->name, config->name, sizeof(access->name));
     users_init(&node_shared(node)->users, node_catalog(node),
                bytes_of(access->name, sizeof(access->name)));
-    if (config->users != NULL)
+    /* A node that has lost its catalog has no logins but the file's. */
+    if (config->users != NULL &&
+        !(ring_file_is_outdated(node_shared(node)->settings) &&
+          catalog_newest(node_catalog(node), CATALOG_USER_FILES) > 0))
         node_adopt_users(node, config->users, config->store.wall_ms);
 }
 
 static void
 adopt_requirepass(struct node *node)
 {
-    char *password =
-        settings_text(node_shared(node)->settings, SETTING_REQUIREPASS);
+    const struct settings *settings = node_shared(node)->settings;
+    char *password;
 
+    if (ring_file_is_outdated(settings) && requirepass_keep(node_shared(node)))
+        return;
+    password = settings_text(settings, SETTING_REQUIREPASS);
     requirepass_adopt(node_shared(node), bytes_str(password),
                       worker_env(node_worker(node, 0))->wall_ms);
     mem_free(password);
@@ -89,7 +96,8 @@ access_begin(struct node *node, const struct node_config *config)
     (void)config;
     /* Like Redis, a node without peers returns to its configuration. */
     if (ring == NULL || members_count(ring_members(ring)) <= 1) {
-        catalog_forget(node_catalog(node), CATALOG_NODE_PASSWORDS);
+        if (!ring_file_is_outdated(node_shared(node)->settings))
+            catalog_forget(node_catalog(node), CATALOG_NODE_PASSWORDS);
         catalog_forget(node_catalog(node), CATALOG_SENTINEL_PASSWORD);
         catalog_forget(node_catalog(node), CATALOG_RING_PASSWORD);
     }

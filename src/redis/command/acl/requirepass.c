@@ -271,6 +271,25 @@ requirepass_adopt(struct cmd_shared *shared, struct bytes password,
 }
 
 bool
+requirepass_keep(struct cmd_shared *shared)
+{
+    struct requirepass *state = &shared->users.requirepass;
+    struct survey survey;
+    struct bytes own;
+
+    lock_take(&state->lock);
+    survey = survey_take(&shared->users);
+    own = node_hash(survey.own);
+    if (own.size > 0) {
+        memcpy(state->configured, own.data, own.size);
+        (void)decide(shared, true);
+    }
+    survey_deinit(&survey);
+    lock_drop(&state->lock);
+    return own.size > 0;
+}
+
+bool
 requirepass_refresh(struct cmd_shared *shared)
 {
     struct requirepass *state = &shared->users.requirepass;

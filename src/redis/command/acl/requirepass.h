@@ -35,6 +35,9 @@ bool requirepass_get(struct cmd_shared *shared, char hash[USER_HASH_BYTES]);
 /* At start-up and reload: this is the password of the node's configuration. */
 void requirepass_adopt(struct cmd_shared *shared, struct bytes password,
                        int64_t wall_ms);
+/* At start-up, in place of that: go on with the password of the previous run's
+ * configuration. Return false if the catalog has none. */
+bool requirepass_keep(struct cmd_shared *shared);
 /* Append to a change of the catalog: give the whole ring this password, or
  * none if it is empty. */
 void requirepass_put(struct cmd_shared *shared, struct buf *change,

@@ -33,7 +33,6 @@ reload_init(struct reload *reload, const struct options *options,
     reload->options = options;
     reload->link = link;
     reload->running = settings;
-    reload->serial.dir_fd = -1;
     reload->directory = mem_must_text(directory, strlen(directory));
     file_lines_init(&reload->lines, settings);
 }

@@ -928,10 +928,9 @@ start_and_serve(struct server *server)
                             &server->identity, &server->ring.ring);
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
-        limit_guard_init(
-            &server->reload.limit, &server->reload.lines, server->settings,
-            server->identity.is_kept ? server->identity.dir_fd : -1,
-            members_saved_has_peers(buf_bytes(&server->ring.saved)));
+        reload_open(&server->reload, server->settings,
+                    server->identity.is_kept ? server->identity.dir_fd : -1,
+                    members_saved_has_peers(buf_bytes(&server->ring.saved)));
         make_node(server);
         limit_guard_attach(&server->reload.limit, server->node);
         if (node_has_ring(server->node)) server->saver.node = server->node;

@@ -26,6 +26,7 @@
     X(AWAIT_LOADING, "await-loading", "fix")                                   \
     X(AWAIT_REBUILD, "await-rebuild", "fix")                                   \
     X(RESTORE_MAJORITY, "restore-majority", "fix")                             \
+    X(AWAIT_RECOVERY, "await-recovery", "fix")                                 \
     X(RESTORE_NETWORK, "restore-network", "fix")                               \
     X(RESTART_NODES, "restart-nodes", "fix")                                   \
     X(ASK_LOADED_NODE, "ask-loaded-node", "fix")                               \
@@ -77,6 +78,7 @@
     X(QUORUM_EXCEEDS_COPIES, "quorum-exceeds-copies", "setup")                 \
     X(SLOPPY_QUORUM_UNUSED, "sloppy-quorum-unused", "setup")                   \
     X(HOME_VOTES_UNUSED, "home-votes-unused", "setup")                         \
+    X(RECOVERY_UNUSED, "recovery-unused", "setup")                             \
     X(LIMITS_CONTRADICT, "limits-contradict", "setup")                         \
     X(TIER_TOO_SMALL, "tier-too-small", "setup")                               \
     X(DISK_SPACE_LOW, "disk-space-low", "setup")                               \
@@ -96,6 +98,7 @@
     X(BUS_UNENCRYPTED, "bus-unencrypted", "note")                              \
     X(MEMORY_ONLY, "memory-only", "note")                                      \
     X(COMMANDS_REFUSED, "commands-refused", "note")                            \
+    X(ZONE_CAN_BE_STALE, "zone-can-be-stale", "note")                          \
     X(RACK_CHANGED, "rack-changed", "note")                                    \
     X(EVICTION_RULE_OVERRIDDEN, "eviction-rule-overridden", "note")            \
     X(REPLICAS_UNAPPLIED, "replicas-unapplied", "note")                        \

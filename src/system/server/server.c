@@ -48,6 +48,7 @@
 #include "system/server/prepare.h"
 #include "system/server/reload.h"
 #include "system/server/ring_setup.h"
+#include "system/server/ring_watch.h"
 #include "system/server/saver.h"
 #include "system/server/start_errors.h"
 #include "system/server/start_timer.h"
@@ -88,6 +89,7 @@ struct server {
     struct usable_cores cores;
     struct http *http;
     struct reload reload;
+    struct ring_watch ring_watch;
     struct start_timer *start_timer;
     char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
     char executable[PATH_MAX];
@@ -432,6 +434,14 @@ stop_on_signal(struct server *server, int number)
 }
 
 static void
+reload_files(struct server *server, const char *cause)
+{
+    log_line(LOG_LEVEL_NOTICE, "%s: reloading", cause);
+    reload_apply(&server->reload, server->node);
+    if (tls_setup_is_on(server->settings)) (void)tls_setup_load(&server->tls);
+}
+
+static void
 on_signal(void *self, int number)
 {
     struct server *server = self;
@@ -450,10 +460,7 @@ on_signal(void *self, int number)
             log_line(LOG_LEVEL_NOTICE, "log file reopened");
         }
     } else {
-        log_line(LOG_LEVEL_NOTICE, "received SIGHUP: reloading");
-        reload_apply(&server->reload, server->node);
-        if (tls_setup_is_on(server->settings))
-            (void)tls_setup_load(&server->tls);
+        reload_files(server, "received SIGHUP");
     }
 }
 
@@ -525,6 +532,9 @@ on_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
+    if (ring_watch_poll(&server->ring_watch, server->settings,
+                        server->reload.directory, clock_mono_ms()))
+        reload_files(server, "the ring file has changed");
     if (server->is_serving && !server->has_failed &&
         !reload_tick(&server->reload, server->node))
         stop_as_failed(server);

@@ -81,6 +81,7 @@ struct ctl {
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
     const char **names;     /* owned; init: each --name */
     uint32_t name_count;
+    const char *kubernetes;      /* init; NULL: not given */
     const char *address, *into;  /* join; NULL: not given */
     bool is_cache, is_finishing; /* init; rekey */
     bool is_restarting;          /* deploy */

@@ -364,6 +364,7 @@ static const struct row {
     {"--target", OPTION_TARGET, VALUE, 0},
     {"--name", OPTION_NAME, VALUE, 0},
     {"--cache", FLAG(is_cache)},
+    {"--kubernetes", TEXT(kubernetes)},
     {"--address", TEXT(address)},
     {"--into", TEXT(into)},
     {"--finish", FLAG(is_finishing)},

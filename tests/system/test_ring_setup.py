@@ -71,6 +71,30 @@ def test_init_writes_private_files_and_never_overwrites(ring):
                 cache.read_text()))
 
 
+@pytest.mark.parametrize("service, domain, values", [
+    ("kula.prod", "cluster.local", " "),
+    ("cache.prod.svc.k8s.test", "k8s.test",
+     ",fullnameOverride=cache,clusterDomain=k8s.test ")])
+def test_a_ring_for_kubernetes_gets_its_names_and_steps(tmp_path, monkeypatch,
+                                                        service, domain, values):
+    monkeypatch.chdir(tmp_path)
+    told = ctl(f"init shop --kubernetes {service} --name out.test")
+    name, ring = service.split(".")[0], tmp_path / "shop/ring"
+    assert f"install {name} utils/helm/kula --set ringSecret=shop{values}" in told
+    assert "ssh" not in told and "Warning" not in told
+    assert value(ring, "ring-seeds") == f"{name}-nodes.prod.svc.{domain}:16379"
+    assert value(ring, "tls-names").split() == [
+        name, f"{name}.prod", f"{name}.prod.svc", f"{name}.prod.svc.{domain}",
+        "out.test"]
+    for line, code in (("adduser shop billing", 0), ("rekey shop app", 0),
+                       ("rekey shop --finish --force", 0), ("rekey shop", 0),
+                       ("deploy shop", 2)):
+        told = ctl(line, code)
+        assert "kubectl -n prod create secret generic shop" in told
+        assert "kula-ctl deploy" not in told
+        assert ("rollout restart" in told) == (line == "rekey shop")
+
+
 def test_mistaken_arguments_create_nothing(ring):
     for line, advice in {
             "init a": "usage",
@@ -81,6 +105,11 @@ def test_mistaken_arguments_create_nothing(ring):
             "init a 10.0.0.1 10.0.0.1": "twice",
             "init a 10.0.0.1 --name https://a.test": "--name takes",
             "init a 10.0.0.1 --dry-run": "no --dry-run",
+            "init a --kubernetes kula": "SERVICE.NAMESPACE",
+            "init a --kubernetes Kula.prod": "SERVICE.NAMESPACE",
+            "init a --kubernetes kula.prod.example.com": "SERVICE.NAMESPACE",
+            "init a 10.0.0.1 --kubernetes kula.prod": "no hosts",
+            "init My_ring --kubernetes kula.prod": "Secret",
             "join 10.0.0.1 --into etc": "not an address",
             "join a --into etc --address 10.0.0.1:1": "without a port",
             "rekey shop nobody": "no user 'nobody'",

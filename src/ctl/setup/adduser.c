@@ -138,7 +138,7 @@ describe(const struct adduser *add, struct outcome *outcome)
                     "Its password is in %s/%s" PASSWORD_SUFFIX ".\n",
                     add->user, add->edit.path, (int)rights.size, rights.data,
                     path, add->user);
-    buf_must_printf(&outcome->steps, "kula-ctl deploy %s\n", path);
+    ring_edit_put_deploy(&add->edit, false, &outcome->steps);
 }
 
 int

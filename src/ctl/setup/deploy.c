@@ -5,6 +5,7 @@
  */
 #include "config/text_file.h"
 #include "ctl/setup/deploy_ring.h"
+#include "ctl/setup/kubernetes.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/remote.h"
 #include "ctl/setup/ring_diff.h"
@@ -324,6 +325,25 @@ run(struct deploy *deploy)
     return report(deploy, code);
 }
 
+/* The seed is a name in a cluster, where there is no host for ssh. */
+static int
+refuse_kubernetes(const struct deploy *deploy)
+{
+    const struct ring_copy *file = &deploy->ring.file;
+    struct kubernetes place;
+    struct buf steps = {0};
+    int code;
+
+    if (!kubernetes_of(&place, file)) return CTL_OK;
+    kubernetes_put_update(&place, file->name, deploy->ctl->words[0], false,
+                          &steps);
+    code = ring_copy_refuse(deploy->ctl, CTL_USAGE,
+                            "this ring runs on Kubernetes; update its Secret",
+                            buf_bytes(&steps));
+    buf_deinit(&steps);
+    return code;
+}
+
 int
 deploy_run(struct ctl *ctl)
 {
@@ -343,6 +363,7 @@ deploy_run(struct ctl *ctl)
     (void)snprintf(deploy.path, sizeof(deploy.path), "%s%s" RING_FILE,
                    ctl->words[0], ctl->words[0][size - 1] == '/' ? "" : "/");
     code = ring_copy_read(&deploy.ring.file, ctl, deploy.path);
+    if (code == CTL_OK) code = refuse_kubernetes(&deploy);
     if (code == CTL_OK) code = run(&deploy);
     deploy_ring_deinit(&deploy.ring);
     buf_deinit(&deploy.warnings);

@@ -7,6 +7,7 @@
 #include "config/check.h"
 #include "ctl/setup/folder.h"
 #include "ctl/setup/host_address.h"
+#include "ctl/setup/kubernetes.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
 #include "ctl/setup/ring_copy.h"
@@ -40,6 +41,7 @@ struct new_ring {
     const char *name;
     const char **hosts;
     uint32_t host_count;
+    const struct kubernetes *place;  /* NULL on hosts */
     struct buf host_line, name_line; /* words with spaces between, and a zero */
     char passwords[ARRAY_LEN(users)][PASSWORD_ROOM];
 };
@@ -92,11 +94,29 @@ check_arguments(const struct new_ring *ring)
     return check_hosts(ring);
 }
 
+/* The ring's only host is the headless Service, which lists all pods. */
+static int
+check_kubernetes(const struct ctl *ctl, struct kubernetes *place)
+{
+    if (ctl->word_count > 1)
+        return ctl_fail(ctl, CTL_USAGE, "with --kubernetes, name no hosts");
+    if (!kubernetes_parse(place, bytes_str(ctl->kubernetes)))
+        return ctl_fail(ctl, CTL_USAGE,
+                        "--kubernetes takes SERVICE.NAMESPACE or "
+                        "SERVICE.NAMESPACE.svc.DOMAIN in lower case, not '%s'",
+                        ctl->kubernetes);
+    if (!kubernetes_is_name(bytes_str(ctl->words[0])))
+        return ctl_fail(ctl, CTL_USAGE,
+                        "the ring's name is also that of its Secret, so use "
+                        "only lower-case letters, digits and inner hyphens");
+    return CTL_OK;
+}
+
 static void
 join_words(const char **words, uint32_t count, struct buf *out)
 {
     for (uint32_t i = 0; i < count; i++)
-        buf_must_printf(out, "%s%s", i > 0 ? " " : "", words[i]);
+        buf_must_printf(out, "%s%s", out->used > 0 ? " " : "", words[i]);
     buf_must_add(out, "", 1);
 }
 
@@ -106,10 +126,15 @@ put_members(const struct new_ring *ring, struct buf *out)
     buf_must_printf(
         out,
         "# The ring file of %s. It gives full access, so keep it private.\n"
-        "# After an edit, run 'kula-ctl deploy' on its folder.\n"
+        "# After an edit, %s.\n"
         "# kula.conf(5) explains the directives.\n"
         "\n",
-        ring->name);
+        ring->name,
+        ring->place != NULL ? "update its Secret"
+                            : "run 'kula-ctl deploy' on its folder");
+    if (ring->place != NULL)
+        buf_must_printf(out, "# " KUBERNETES_NOTE " %s\n\n",
+                        ring->ctl->kubernetes);
     /* Starting at the time makes it newer than any file of an earlier ring
      * whose data directories are used again. */
     ring_file_put_serial((uint64_t)wait_wall_ms() / 1000, out);
@@ -134,7 +159,7 @@ put_network(const struct new_ring *ring, struct buf *out)
 {
     /* With "-", a host without IPv6 starts too. */
     const char *all = strchr(ring->host_line.data, ':') ? "* ::*" : "* -::*";
-    bool has_names = ring->ctl->name_count > 0;
+    bool has_names = ring->name_line.data[0] != '\0';
 
     buf_must_printf(
         out,
@@ -324,6 +349,10 @@ describe(const struct new_ring *ring, struct outcome *outcome)
         ring->ctl->is_cache
             ? "A full ring evicts keys. If all nodes stop, all are lost."
             : "A full ring refuses writes; for a cache, use --cache.");
+    if (ring->place != NULL) {
+        kubernetes_put_install(ring->place, name, &outcome->steps);
+        return;
+    }
     if (ring->host_count < HOSTS_USUAL)
         buf_must_printf(&outcome->warnings,
                         "A ring needs three hosts to survive the loss of "
@@ -340,15 +369,28 @@ int
 init_run(struct ctl *ctl)
 {
     struct new_ring ring = {.ctl = ctl, .hosts = ctl->words + 1};
+    struct kubernetes place;
+    const char *seed = place.seed;
     struct outcome outcome;
     int code;
 
-    if (ctl->word_count < 2) return ctl_usage(ctl);
+    if (ctl->word_count < (ctl->kubernetes != NULL ? 1 : 2))
+        return ctl_usage(ctl);
     ring.name = ctl->words[0];
     ring.host_count = ctl->word_count - 1;
+    if (ctl->kubernetes != NULL) {
+        code = check_kubernetes(ctl, &place);
+        if (code != CTL_OK) return code;
+        ring.place = &place;
+        ring.hosts = &seed;
+        ring.host_count = 1;
+    }
     code = check_arguments(&ring);
     if (code != CTL_OK) return code;
     join_words(ring.hosts, ring.host_count, &ring.host_line);
+    for (size_t i = 0; ring.place != NULL && i < KUBERNETES_NAMES; i++)
+        buf_must_printf(&ring.name_line, "%s%s", i > 0 ? " " : "",
+                        place.names[i]);
     join_words(ctl->names, ctl->name_count, &ring.name_line);
     for (size_t i = 0; i < ARRAY_LEN(users); i++)
         password_new(ring.passwords[i]);

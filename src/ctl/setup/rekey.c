@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "config/text_file.h"
 #include "ctl/gather.h"
+#include "ctl/setup/kubernetes.h"
 #include "ctl/setup/old_passwords.h"
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
@@ -86,15 +87,22 @@ check_deployed(struct rekey *rekey)
     int code = ring_option_impose(rekey->ctl, rekey->edit.path);
     int64_t deadline_ms = wait_now_ms() + RELOAD_MS;
     struct buf lagging = {0};
+    struct kubernetes place;
 
     if (code != CTL_OK) return code;
     do {
         lagging.used = 0;
         list_lagging_nodes(rekey, &lagging);
     } while (lagging.used > 0 && wait_pause(deadline_ms));
-    if (lagging.used > 0) {
-        /* An error's text is too short for the list. */
-        (void)fwrite(lagging.data, 1, lagging.used, stderr);
+    /* An error's text is too short for the list. */
+    if (lagging.used > 0) (void)fwrite(lagging.data, 1, lagging.used, stderr);
+    if (lagging.used > 0 && kubernetes_of(&place, &rekey->edit.ring)) {
+        code = ctl_fail(rekey->ctl, CTL_REFUSED,
+                        "cannot confirm that all pods have %s, so nothing was "
+                        "changed.\nOutside the cluster, check that with "
+                        "'kula-ctl status' in a pod, and add --force",
+                        rekey->edit.path);
+    } else if (lagging.used > 0) {
         code = ctl_fail(
             rekey->ctl, CTL_REFUSED,
             "cannot confirm that all nodes have %s, so nothing was changed.\n"
@@ -168,8 +176,7 @@ finish(struct rekey *rekey)
                     "Dropped everything old from %s. Old logins work until "
                     "the nodes reload.\n",
                     folder->path);
-    buf_must_printf(&rekey->outcome.steps, "kula-ctl deploy %s\n",
-                    folder->path);
+    ring_edit_put_deploy(edit, false, &rekey->outcome.steps);
     if (has_new_secret)
         buf_must_printf(
             &rekey->outcome.steps,
@@ -296,21 +303,21 @@ static void
 describe_all(struct rekey *rekey)
 {
     const char *path = rekey->edit.folder.path;
+    struct buf *steps = &rekey->outcome.steps;
 
     buf_must_printf(&rekey->outcome.done,
                     "Wrote a new CA, ring secret and passwords to %s. The "
                     "previous files end in .old.\n",
                     path);
     warn_of_other_secrets(rekey);
-    buf_must_printf(
-        &rekey->outcome.steps,
-        "Firewall and remove any lost host. Until step 2, kula-ctl needs "
-        "--ring %s/ring.old.\n"
-        "kula-ctl deploy %s --restart\n"
-        "Give the clients the new ca.crt and their passwords. Review ACL "
-        "LIST.\n"
-        "kula-ctl rekey %s --finish && kula-ctl deploy %s\n",
-        path, path, path, path);
+    buf_must_printf(steps,
+                    "Firewall and remove any lost host. Until step 2, kula-ctl "
+                    "needs --ring %s/ring.old.\n",
+                    path);
+    ring_edit_put_deploy(&rekey->edit, true, steps);
+    buf_must_printf(steps, "Give the clients the new ca.crt and their "
+                           "passwords. Review ACL LIST.\n");
+    ring_edit_put_finish(&rekey->edit, steps);
 }
 
 static void
@@ -319,7 +326,7 @@ describe_user(struct rekey *rekey)
     const char *path = rekey->edit.folder.path;
     struct outcome *outcome = &rekey->outcome;
 
-    buf_must_printf(&outcome->steps, "kula-ctl deploy %s\n", path);
+    ring_edit_put_deploy(&rekey->edit, false, &outcome->steps);
     if (rekey->has_admin_changed)
         buf_must_printf(&outcome->done,
                         "Wrote a new requirepass to %s/ring. The previous one "
@@ -333,9 +340,7 @@ describe_user(struct rekey *rekey)
         buf_must_printf(&outcome->steps,
                         "Give the new password to the clients.\n");
     }
-    buf_must_printf(&outcome->steps,
-                    "kula-ctl rekey %s --finish && kula-ctl deploy %s\n", path,
-                    path);
+    ring_edit_put_finish(&rekey->edit, &outcome->steps);
 }
 
 static int

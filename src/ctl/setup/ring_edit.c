@@ -2,6 +2,7 @@
 
 #include "base/compare.h"
 #include "base/memory.h"
+#include "ctl/setup/kubernetes.h"
 #include "ctl/setup/password.h"
 
 #include <inttypes.h>
@@ -71,6 +72,33 @@ ring_edit_end(struct ring_edit *edit)
 {
     authority_write(edit->ring.authority, &edit->text);
     return buf_bytes(&edit->text);
+}
+
+void
+ring_edit_put_deploy(const struct ring_edit *edit, bool restarts,
+                     struct buf *steps)
+{
+    const char *path = edit->folder.path;
+    struct kubernetes place;
+
+    if (kubernetes_of(&place, &edit->ring))
+        kubernetes_put_update(&place, edit->ring.name, path, restarts, steps);
+    else
+        buf_must_printf(steps, "kula-ctl deploy %s%s\n", path,
+                        restarts ? " --restart" : "");
+}
+
+void
+ring_edit_put_finish(const struct ring_edit *edit, struct buf *steps)
+{
+    struct kubernetes place;
+
+    buf_must_printf(steps, "kula-ctl rekey %s --finish", edit->folder.path);
+    /* From outside the cluster, --finish cannot check the nodes. */
+    if (kubernetes_of(&place, &edit->ring))
+        buf_must_printf(steps, " --force, and update the Secret again.\n");
+    else
+        buf_must_printf(steps, " && kula-ctl deploy %s\n", edit->folder.path);
 }
 
 bool

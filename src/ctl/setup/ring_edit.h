@@ -35,6 +35,11 @@ uint32_t ring_edit_lines(struct ring_edit *edit, ring_editor *editor,
                          void *self);
 /* Append the CA to them, and return the new file. */
 struct bytes ring_edit_end(struct ring_edit *edit);
+/* Append the steps that bring the folder's files to the nodes. */
+void ring_edit_put_deploy(const struct ring_edit *edit, bool restarts,
+                          struct buf *steps);
+/* Append the steps that end a rotation. */
+void ring_edit_put_finish(const struct ring_edit *edit, struct buf *steps);
 
 bool ring_edit_can_have_file(const char *user);
 /* Return the name of the user's password file, with `suffix` appended. */

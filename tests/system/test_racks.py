@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from admin_port import AdminPort
 from harness import TIMEOUT, pairs, wait_for
 from small_disk import status_text
 from test_placement import change, faultless_load, plan, set_sizes
@@ -47,10 +48,15 @@ def test_a_shared_rack_is_never_called_harmless(make_ring):
     ring = make_ring(3)
     for node, rack in zip(ring, "abc"):
         node.options += ["--rack", rack]
+    admin = AdminPort(ring[1])
     ring.start()
     restart_with(ring[1], "--rack", "a")
     wait_for(lambda: "hold copies of the same keys" in ring[1].log())
     assert "no second copy" not in ring[1].log()
+    assert "delete one of those pods" in ring[1].log()
+    metrics = admin.metrics()
+    assert metrics['kula_finding{code="rack-shares-copies"}'] == 1
+    assert metrics['kula_finding{code="rack-vital"}'] == 1
 
 
 @pytest.mark.full

@@ -41,6 +41,14 @@ groups:
         annotations:
           summary: Some slots have fewer reachable copies than configured.
 
+      # With the Helm chart, a rack is a host by default.
+      - alert: KulaCopiesShareRack
+        expr: count by (job) (kula_finding{code=~"rack-shares-copies|rack-vital"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: One rack has several copies of some keys. On Kubernetes, delete one of its pods.
+
       - alert: KulaNotInSync
         expr: kula_slots_unsettled + kula_slots_dirty > 0
         for: 1h

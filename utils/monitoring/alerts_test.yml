@@ -76,6 +76,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: kula_finding{job="kula", instance="a", code="racks-uneven"}
+        values: 1x60
+      - series: kula_finding{job="kula", instance="a", code="rack-vital"}
+        values: _x20 1x40
+    alert_rule_test:
+      - {alertname: KulaCopiesShareRack, eval_time: 45m}
+      - alertname: KulaCopiesShareRack
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {job: kula, severity: warning}
+            exp_annotations:
+              summary: One rack has several copies of some keys. On Kubernetes, delete one of its pods.
+
+  - interval: 1m
+    input_series:
       - series: kula_slots_unsettled{job="kula", instance="a"}
         values: 9 0x130
       - series: kula_slots_dirty{job="kula", instance="a"}

@@ -67,7 +67,8 @@ moved_node_check(struct worker *worker, const struct diagnosis_sink *sink)
         finding_report(
             sink, FINDING_RACK_SHARES_COPIES, "kula-ctl rebalance",
             "The rack has changed since the copies were placed. %.*s "
-            "When all racks are right, run 'kula-ctl rebalance'.",
+            "When all racks are right, run 'kula-ctl rebalance'. On "
+            "Kubernetes, delete one of those pods instead, so that it moves.",
             (int)sharing.used, sharing.data);
     else if (edit == RACKS_OTHER_RACK)
         finding_report(

@@ -175,6 +175,8 @@ const struct metric metric_table[] = {
      "0 if the node cannot serve any key."},
     {"kula_accepts_writes", GAUGE, "status/refuses_writes=", 1,
      "0 if memory or disk limits stop writes."},
+    {"kula_finding", GAUGE, "status/finding_codes/{code}", 1,
+     "1 while the node's status has a finding with this code."},
     {"kula_ring_members", GAUGE, "status/members", 1, "Members of the ring."},
     {"kula_ring_nodes", GAUGE, "info/ring/ring_nodes_{state}", 1,
      "Members by state. Only up, suspect and down exclude each other."},

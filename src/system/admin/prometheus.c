@@ -269,6 +269,22 @@ derive_timestamps(const json_t *reports)
                               json_real(now_s + json_number_value(life_s)));
 }
 
+/* A code can occur several times, but a series only once. */
+static void
+derive_finding_codes(json_t *status)
+{
+    const json_t *findings = json_object_get(status, "findings");
+    json_t *codes = json_object();
+
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const char *code = json_string_value(
+            json_object_get(json_array_get(findings, i), "code"));
+
+        if (code != NULL) (void)json_object_set_new(codes, code, json_true());
+    }
+    (void)json_object_set_new(status, "finding_codes", codes);
+}
+
 void
 prometheus_write(json_t *reports, bool is_openmetrics, struct buf *out)
 {
@@ -278,6 +294,7 @@ prometheus_write(json_t *reports, bool is_openmetrics, struct buf *out)
     complete_histograms(reports);
     derive_job_progress(json_object_get(reports, "jobs"));
     derive_timestamps(reports);
+    derive_finding_codes(json_object_get(reports, "status"));
     for (; writer.metric->name != NULL; writer.metric++) {
         writer.has_header = false;
         walk(&writer, reports, writer.metric->source);

@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "cluster/member/heirs.h"
 #include "cluster/replication/host/sets.h"
 #include "cluster/replication/host/summary.h"
 #include "node/evict.h"
@@ -224,11 +225,14 @@ read_paces(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     int64_t timeout_ms = ring_setting(ring, SETTING_NODE_TIMEOUT_MS);
+    /* With a commit log, an empty node may only lack its volume. */
+    bool has_heirs = ring_setting(ring, SETTING_REPLACE_LOST_MAJORITY) &&
+                     !ring_setting(ring, SETTING_APPENDONLY);
 
-    if (timeout_ms == ring->node_timeout_ms) return;
     ring->node_timeout_ms = timeout_ms;
     ring_enter(worker);
     members_set_timeout(ring->members, timeout_ms);
+    heirs_enable(ring->members, has_heirs);
     ring_leave(worker);
 }
 

@@ -2,6 +2,7 @@
  * The input is the sections of a gossip frame: extras, layouts, votes and the
  * rest. It reaches one of two members, which has just proposed a change.
  */
+#include "cluster/member/heirs.h"
 #include "cluster/member/inside.h"
 #include "cluster/topology/topology.h"
 
@@ -108,6 +109,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool is_proposed;
 
     agree_on_first_layout(node, peer);
+    heirs_enable(node, true);
     topology_tick(topology, &input);
     is_proposed = topology_propose(topology, &request, why);
     ASSERT(is_proposed);

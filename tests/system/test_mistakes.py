@@ -297,6 +297,8 @@ def test_full_disk(make_node):
     ("--sloppy-quorum 5", "sloppy-quorum 5 exceeds"),
     ("--sloppy-quorum 1 --quorum-mode strict", "sloppy-quorum applies only"),
     ("--sloppy-quorum 1", ""),
+    ("--sloppy-quorum majority", ""),
+    ("--replace-lost-majority yes --appendonly yes", "is ignored with"),
     ("--write-quorum 4", "write-quorum 4 exceeds"),
     ("--replicas dc1:3 dc2:3 --write-quorum 4 --scale-cpu-high 0", ""),
     ("--replicas 1 --maxmemory 60mb --disk-max-bytes 1gb", "")])

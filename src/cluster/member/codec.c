@@ -47,6 +47,7 @@ codec_start(struct members *members, uint8_t flags)
         }
         codec_section_end(out, place);
     }
+    heirs_put(members, out);
 }
 
 bool

@@ -457,8 +457,8 @@ log_waiting(struct members *members)
     members->founding.next_log_ms = members->now_ms + LOG_MS;
 }
 
-static void
-ask_seeds(struct members *members)
+void
+found_ask_seeds(struct members *members)
 {
     for (uint32_t i = 0; i < members->seed_count; i++)
         if (!members->seeds[i].is_self && !members->seeds[i].is_unused)
@@ -480,7 +480,8 @@ found_tick(struct members *members)
     }
     if (founding->is_bidding && is_bid_granted(members)) {
         found(members);
-        ask_seeds(members); /* they must hear of it while they hold the bid */
+        found_ask_seeds(
+            members); /* they must hear of it while they hold the bid */
         return;
     }
     if (members->now_ms >= founding->next_log_ms) log_waiting(members);
@@ -491,7 +492,7 @@ found_tick(struct members *members)
                  members->now_ms - founding->started_ms < ASK_FAST_FOR_MS
              ? ASK_MS
              : ASK_SLOWLY_MS);
-    ask_seeds(members);
+    found_ask_seeds(members);
 }
 
 void
@@ -532,12 +533,15 @@ found_may_join(struct members *members, const struct head *head)
     return false;
 }
 
-/* Forgets the ring of one that this node made. */
+/* Forget a ring of one that this node made, or one that gave it no number. */
 static void
 give_up_ring(struct members *members)
 {
     rows_clear_others(members);
     memset(&members->ring, 0, sizeof(members->ring));
+    memcpy(members->hash_seed, members->own_hash_seed, 32);
+    layout_free(members->layout);
+    members->layout = NULL;
     facts_deinit(&members->self->facts);
     members->self->facts.phase = MEMBER_FRESH;
     members->self->version++;
@@ -552,6 +556,15 @@ give_up_ring(struct members *members)
     members->is_changed = true;
     members_judge(members);
     saved_write(members);
+}
+
+void
+found_abandon(struct members *members)
+{
+    if (members->self->number == 0)
+        give_up_ring(members);
+    else
+        rows_remove(members, members->self);
 }
 
 void

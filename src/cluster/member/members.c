@@ -91,6 +91,7 @@ members_new(const struct member_config *config,
     members->seed_count = members->configured_seeds = config->seed_count;
     members->bootstrap_expect = config->bootstrap_expect;
     memcpy(members->hash_seed, config->hash_seed, 32);
+    memcpy(members->own_hash_seed, config->hash_seed, 32);
     members->now_ms = members->started_ms = members->ticked_ms = now_ms;
     members->created_ms = now_ms;
     members->wall_ms = wall_ms;
@@ -274,6 +275,7 @@ members_tick(struct members *members, int64_t now_ms, int64_t wall_ms)
         tell_load(members);
         exchange_tick(members);
         forget_unnumbered(members);
+        heirs_tick(members);
     }
     members->ticked_ms = now_ms;
     members->busy_ms = 0;

@@ -221,6 +221,8 @@ take_fresh(struct members *members, const struct node_id *from,
     uint8_t tag;
 
     if (!node_id_is_zero(&members->ring)) {
+        if (frame->type == FRAME_GOSSIP_ANSWER && members->heirs.is_on)
+            found_head(members, from, frame, head); /* who is at that seed */
         if (frame->type != FRAME_GOSSIP) return;
         if (members->self->number != 0) {
             exchange_all_records(members, from, frame->request_id);
@@ -255,6 +257,7 @@ receive_frame(struct members *members, const struct node_id *from,
         members->stats.bad_frames++;
         return;
     }
+    heirs_take(members, from, &head, reader);
     if (head.flags & HEAD_FRESH) {
         take_fresh(members, from, frame, &head, reader);
         return;
@@ -262,6 +265,13 @@ receive_frame(struct members *members, const struct node_id *from,
     if (frame->type == FRAME_GOSSIP_ANSWER)
         found_head(members, from, frame, &head);
     if (node_id_is_zero(&members->ring)) {
+        /* An heir asks whether its ring has a member left. */
+        if (head.number == 0 && frame->type == FRAME_GOSSIP &&
+            members->heirs.is_on) {
+            codec_start(members, 0);
+            members_send(members, from, 0, FRAME_GOSSIP_ANSWER,
+                         frame->request_id);
+        }
         if (head.number == 0 || !take_ring(members, from, &head, reader))
             return;
     }

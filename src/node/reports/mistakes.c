@@ -573,6 +573,11 @@ check_quorums(struct mistakes *all, const struct settings *settings,
         add(all, FINDING_SLOPPY_QUORUM_UNUSED,
             "With quorum-mode strict, sloppy-quorum applies only to prefixes "
             "and connections that choose sloppy mode.");
+    if (settings_int(settings, SETTING_REPLACE_LOST_MAJORITY) &&
+        settings_int(settings, SETTING_APPENDONLY))
+        add(all, FINDING_RECOVERY_UNUSED,
+            "replace-lost-majority is ignored with appendonly yes, because an "
+            "empty node may only lack its volume.");
 }
 
 static void

@@ -76,6 +76,8 @@ static const struct {
 } BAD[] = {
     {"port", "65536", "argument must be between 0 and 65535 inclusive"},
     {"port", "-1", "argument must be between 0 and 65535 inclusive"},
+    {"sloppy-quorum", "-1", "argument must be between 0 and 8 inclusive"},
+    {"port", "majority", "argument couldn't be parsed into an integer"},
     {"port", "x", "argument couldn't be parsed into an integer"},
     {"port", "", "argument couldn't be parsed into an integer"},
     {"port", "1 2", "argument couldn't be parsed into an integer"},

@@ -67,7 +67,7 @@ def test_init_writes_private_files_and_never_overwrites(ring):
         ["[::1]:16379", "* ::*", "no", "allkeys-lru"]
     assert "flushdb" not in value(cache, "user app")
     # The settings that it suggests in comments are valid too.
-    join(re.sub(r"(?m)^# (?=maxmemory|rack-|sloppy-quorum 1|tls-)", "",
+    join(re.sub(r"(?m)^# (?=maxmemory|rack-|sloppy|tls-)", "",
                 cache.read_text()))
 
 

@@ -1,6 +1,7 @@
 /*
  * Scripted scenarios of ordered replication with commit logs.
  */
+#include "cluster/replication/host/recovered.h"
 #include "cluster/replication/host/state.h"
 #include "coord/coord.h"
 #include "node/inside.h"
@@ -568,6 +569,53 @@ CASE(ordered_log, a_node_that_is_killed_in_a_handover_votes_at_once)
     SAYS(sim, KILLED, "KULA.QUORUM MODE strict", "+OK\r\n");
     set_keys(sim, KILLED, 100, "w");
     sim_start(sim, absent);
+    end();
+}
+
+/* Give the node a generation with its present members, but another epoch. */
+static void
+follow_epoch(uint32_t node, uint64_t epoch, bool is_handover)
+{
+    struct sets *sets = sim_sets(world.sim, node);
+    const struct cmd_env *env = sim_node(world.sim, node)->workers[0].env;
+    struct sets_layout next = {
+        .self = sets->self,
+        .table = ring_sets_copy(sets->present.table),
+        .before = is_handover ? ring_sets_copy(sets->present.table) : NULL};
+
+    next.table->epoch = epoch;
+    for (uint32_t i = 0; i < next.table->count; i++)
+        next.table->sets[i].id = epoch << RING_SET_INDEX_BITS | i;
+    sets_follow(sets, &next, (struct sets_time){env->now_ms, env->wall_ms});
+}
+
+/* The node has begun no set of the abandoned generation. It begins the earlier
+ * set afresh, without its promises, so it must not vote as a new member. */
+CASE(ordered_log, a_forced_return_doubts_the_sets_that_have_run)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    const struct generation *present = &sim_sets(sim, 2)->present;
+    uint64_t epoch = present->table->epoch;
+
+    follow_epoch(2, epoch + 1, true);
+    cr_assert(present->views[0].local == NULL);
+    follow_epoch(2, epoch, false);
+    cr_assert(rset_info(present->views[0].local->log).may_have_lost);
+    sim_free(sim);
+}
+
+/* The node restarts with a layout that has abandoned its log's generation. */
+CASE(ordered_log, a_restart_remembers_that_an_abandoned_generation_has_run)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint64_t abandoned = status_at(2)->epoch + 5;
+
+    follow_epoch(2, abandoned, false);
+    (void)sim_run_for(sim, 100);
+    sim_crash(sim, 2, false);
+    sim_start(sim, 2);
+    settle();
+    cr_assert(recovered_may_have_run(sim_sets(sim, 2), abandoned));
     end();
 }
 

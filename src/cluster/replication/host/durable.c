@@ -149,9 +149,14 @@ durable_attach(struct local_set *local)
 void
 durable_detach(struct local_set *local)
 {
+    struct durable *durable = local->sets->durable;
+
     if (local->stored == NULL) return;
     local->stored->local = NULL;
-    touch(local->sets->durable, local->stored);
+    touch(durable, local->stored);
+    /* The log will forget the set, and a forced recovery can return to it. */
+    durable->ran_through =
+        max_u64(durable->ran_through, ring_set_epoch(local->stored->id));
 }
 
 /* ---- Records ---- */

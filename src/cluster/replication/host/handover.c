@@ -193,8 +193,6 @@ handover_follow(struct sets *sets, struct ring_sets *table,
     bool may_have_run = known == NULL || known->epoch > table->epoch;
 
     if (known == NULL) recovered_judge(sets, table, before);
-    if (known != NULL && may_have_run)
-        recovered_note_return(sets, known->epoch);
     if (is_new || before == NULL) end_generation(&sets->before);
     if (!is_new) {
         ring_sets_free(table);

@@ -71,10 +71,14 @@ recovered_judge(struct sets *sets, const struct ring_sets *table,
     for (size_t i = 0; i < recovery->count; i++) {
         const struct recovered_set *set = &recovery->sets[i];
         struct checkpoint checkpoint = read_checkpoint(sets, set);
+        uint64_t epoch = ring_set_epoch(set->id);
 
         ran_through = max_u64(ran_through, checkpoint.ran_through);
+        /* The log is about to forget the sets of other generations. */
+        if (epoch != table->epoch && (before == NULL || epoch != before->epoch))
+            ran_through = max_u64(ran_through, epoch);
         is_damaged |= !checkpoint.is_current || set->loss == LOG_LOSS_DAMAGE ||
-                      is_abandoned(ring_set_epoch(set->id), table, before);
+                      is_abandoned(epoch, table, before);
     }
     for (size_t i = 0; is_damaged && i < recovery->count; i++)
         recovery->sets[i].loss = LOG_LOSS_DAMAGE;
@@ -85,15 +89,6 @@ recovered_judge(struct sets *sets, const struct ring_sets *table,
                          "date; this node's copies will be repaired");
     }
     sets->durable->ran_through = ran_through;
-}
-
-void
-recovered_note_return(struct sets *sets, uint64_t from_epoch)
-{
-    struct durable *durable = sets->durable;
-
-    if (durable != NULL)
-        durable->ran_through = max_u64(durable->ran_through, from_epoch);
 }
 
 bool

@@ -11,8 +11,6 @@
 /* Call it with the first layout, before the others. `before` may be NULL. */
 void recovered_judge(struct sets *sets, const struct ring_sets *table,
                      const struct ring_sets *before);
-/* The ring returns to an earlier generation, whose sets the log forgets. */
-void recovered_note_return(struct sets *sets, uint64_t from_epoch);
 /* Return false if the log knows each set of this epoch that has run here. */
 bool recovered_may_have_run(const struct sets *sets, uint64_t epoch);
 /* Return false if the log knows nothing of the set. */

@@ -377,3 +377,66 @@ CASE(eras, a_claim_beside_the_next_era_joins_or_is_removed)
         sim_free(sim);
     }
 }
+
+/* Return true if node 0 promises number 9 to a stranger's claim of this era. */
+static bool
+grants(struct sim *sim, uint32_t era)
+{
+    struct members *members = sim_members(sim, 0);
+    uint32_t before = members->promise_count;
+    struct buf claim = {0};
+
+    wire_put_node_id(&claim, &members->ring);
+    wire_put_varint(&claim, 9);
+    wire_put_varint(&claim, era);
+    ring_enter(&sim_node(sim, 0)->workers[0]);
+    claim_frame(
+        members, &(struct node_id){{1}},
+        &(struct frame){.type = FRAME_CLAIM, .payload = buf_bytes(&claim)});
+    ring_leave(&sim_node(sim, 0)->workers[0]);
+    buf_deinit(&claim);
+    return members->promise_count > before;
+}
+
+CASE(eras, a_voter_grants_only_a_claim_of_its_own_era)
+{
+    struct sim *sim = ring_of_three(true, 12);
+
+    join(sim, 3);
+    leave(sim, 3);
+    await_era(sim, 3, 1);
+    cr_assert(!grants(sim, 0));
+    cr_assert(!grants(sim, 2));
+    cr_assert(grants(sim, 1));
+    sim_free(sim);
+}
+
+/* The founder leaves, and a new node gets its number. */
+CASE(eras, a_reused_number_brings_no_seniority)
+{
+    struct sim *sim = ring_of_three(true, 13);
+    uint32_t first = 0, other;
+    const char *event;
+
+    join(sim, 3);
+    while (number_of(sim, first) != 1)
+        first++;
+    other = (first + 1) % 3;
+    apply(sim, other, "LEAVE", first);
+    AWAIT(sim, LONG_MS, is_removed(sim, first));
+    sim_crash(sim, first, false);
+    sim_wipe(sim, first);
+    AWAIT(sim, LONG_MS, era_of(sim, other) == 1);
+    sim_start(sim, first);
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(eq(u32, number_of(sim, first), 1));
+    (void)sim_run_for(sim, 5000);
+    for (uint32_t i = 0; i < 4; i++)
+        cr_assert(says(sim, i, "KULA.SCALE", "leader\r\n:2\r\n"));
+    /* The leader of changes records a join, with its number in the id. */
+    join(sim, 4);
+    event = strstr(sim_call(sim, other, "KULA.EVENTS"), "node 5 began to join");
+    cr_assert(event != NULL && strstr(event, "-2-00\r\n") != NULL);
+    cr_assert(strstr(event, "-1-00\r\n") == NULL);
+    sim_free(sim);
+}

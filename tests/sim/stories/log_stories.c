@@ -288,38 +288,54 @@ CASE(log_stories, slots_that_were_given_away_do_not_come_back)
 /* ---- disks without room ---- */
 
 /* Its slots are written by others, nobody waits for it, and it serves what it
- * has, or what others have since. */
-CASE(log_stories, a_node_whose_disk_is_full_holds_up_nobody)
+ * has, or what others have since. A primary whose disk fills without warning
+ * refuses writes until it has handed over. */
+static void
+fill_one_disk(bool is_primary)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 411, &QUICK);
     char line[600], value[500];
-    uint32_t round, i, failed = 0;
+    uint32_t full = (primary_of(sim, 0, 3, "k") + !is_primary) % 3, round, i;
+    int64_t filled_ms = 0;
 
     memset(value, 'v', sizeof(value));
     set_keys(sim, 0, 50, "old");
-    sim_disk(sim, 1)->errors[LOG_TASK_MAKE] = ENOSPC;
+    sim_disk(sim, full)->errors[LOG_TASK_MAKE] = ENOSPC;
     for (round = 0; round < 20; round++) {
         for (i = 0; i < 50; i++) {
+            const char *reply;
+
             (void)snprintf(line, sizeof(line), "SET key:%u %.*s%u", i, 480,
                            value, round);
-            failed += strcmp(sim_call(sim, 0, line), "+OK\r\n") != 0;
+            if (filled_ms == 0 && !log_may_grow(sim_log(sim, full)))
+                filled_ms = sim_now_ms(sim);
+            reply = sim_call(sim, (full + 1) % 3, line);
+            if (strcmp(reply, "+OK\r\n") == 0) continue;
+            cr_assert(is_primary && strncmp(reply, "-MISCONF", 8) == 0, "%s",
+                      reply);
+            cr_assert(filled_ms == 0 || sim_now_ms(sim) < filled_ms + 500);
         }
     }
-    cr_expect(failed < 10, "%u writes failed", failed);
-    cr_assert(not(log_may_grow(sim_log(sim, 1))));
-    SAYS(sim, 1, "SET k forwarded", "+OK\r\n");
-    SAYS(sim, 1, "GET k", "$9\r\nforwarded\r\n");
-    SAYS(sim, 1, "PING", "+PONG\r\n");
+    cr_assert(not(log_may_grow(sim_log(sim, full))));
+    SAYS(sim, full, "SET k forwarded", "+OK\r\n");
+    SAYS(sim, full, "GET k", "$9\r\nforwarded\r\n");
+    SAYS(sim, full, "PING", "+PONG\r\n");
     for (i = 0; i < 50; i++) {
         (void)snprintf(line, sizeof(line), "STRLEN key:%u", i);
-        SAYS(sim, 1, line, ":482\r\n");
+        SAYS(sim, full, line, ":482\r\n");
     }
-    sim_disk(sim, 1)->errors[LOG_TASK_MAKE] = 0;
+    sim_disk(sim, full)->errors[LOG_TASK_MAKE] = 0;
     (void)sim_run_for(sim, 5000);
-    SAYS(sim, 1, "SET k v", "+OK\r\n");
+    SAYS(sim, full, "SET k v", "+OK\r\n");
     (void)sim_run_for(sim, 60 * 1000); /* off probation */
     is_equal(sim, 3);
     sim_free(sim);
+}
+
+CASE(log_stories, a_node_whose_disk_is_full_holds_up_nobody)
+{
+    fill_one_disk(false);
+    fill_one_disk(true);
 }
 
 /* One was full before the others, and has missed what they have. */

@@ -1,12 +1,14 @@
 """What a node serves, and claims to serve, when its peers are gone."""
 
 import contextlib
+import json
 
 import pytest
 import redis
 
 from harness import TIMEOUT, wait_for
 from production_ring import production_ring
+from releases import LATEST, finalize, old_server
 
 
 def django_cache(ring):
@@ -74,3 +76,68 @@ def test_a_spare_does_not_hide_an_outage(make_ring):
     ring[2].options += ["--ring-role", "spare"]
     ring.start()[1].kill()
     wait_for(lambda: ring[0].info("replication")["role"] == "unavailable")
+
+
+def in_three_zones(ring):
+    for index, node in enumerate(ring):
+        node.options += ["--rack", f"zone-{index % 3}"]
+    return ring
+
+
+def codes(node):
+    status = json.loads(node.ctl("status", "--json").stdout)
+    return [row["code"] for row in status["findings"] + status["notes"]]
+
+
+@pytest.mark.full
+def test_a_cut_off_zone_refuses_commands_with_majority(make_ring):
+    keys = [f"key:{i}" for i in range(12)]
+    ring = in_three_zones(make_ring(6, relay=True)).start()
+    wait_for(lambda: "zone-can-be-stale" in codes(ring[0]))
+    offer = "config set sloppy-quorum majority"
+    assert ring[0].ctl("status").stdout.count(offer) == 1
+    assert ring[0].ctl(*offer.split()).returncode == 0
+    wait_for(lambda: "stale" not in ring[0].ctl("status").stdout)
+    ring[1].client().mset(dict.fromkeys(keys, "old"))
+    ring.partition([ring[0], ring[3]])
+    for key in keys:
+        wait_for(lambda: ring[1].call("SET", key, "new"))
+    wait_for(lambda: ring[3].info("replication")["role"] == "unavailable")
+    for key in keys:
+        for command in ("GET", key), ("SET", key, "lost"):
+            with pytest.raises(redis.ResponseError, match="NOQUORUM"):
+                ring[3].call(*command)
+    ring.heal()
+    ring.wait_healthy()
+    assert ring[3].client().mget(keys) == ["new"] * len(keys)
+
+
+@pytest.mark.full
+def test_majority_waits_for_the_end_of_an_upgrade(make_ring):
+    ring = in_three_zones(make_ring(4))
+    new, old = ring[0].server, old_server(LATEST)
+    options = ring[0].options
+
+    def restart(node, server, *more):
+        node.stop()
+        node.server = server
+        if node is ring[0]:
+            node.options = [*options, *more]
+        ring.start()
+
+    for node in ring:
+        node.server = old
+    ring.start()
+    restart(ring[0], new, "--sloppy-quorum", "majority")
+    wait_for(lambda: "sloppy-quorum-unused" in codes(ring[0]))
+    with pytest.raises(redis.ResponseError, match="level 12"):
+        ring[0].call("KULA.CONFIG", "SET", "sloppy-quorum", "majority")
+    restart(ring[0], old)
+    assert all("majority" not in node.log().replace("no majority", "")
+               for node in ring[1:])
+    assert ring[0].call("CONFIG", "GET", "sloppy-quorum")[1] == "0"
+    for node in ring:
+        restart(node, new)
+    assert "zone-can-be-stale" not in codes(ring[0])
+    finalize(ring, before=11)
+    wait_for(lambda: "zone-can-be-stale" in codes(ring[0]))

@@ -49,6 +49,7 @@ struct copies_load {
     uint64_t memory_high; /* the autoscaler's mark; 0: none */
     bool is_crowded;      /* some node has said so; see crowding.h */
     bool needs_three;     /* the ring or a prefix pairs a quorum of 3 with 1 */
+    bool needs_majority;  /* sloppy-quorum majority */
     uint8_t losses;       /* enum copies_loss */
 };
 

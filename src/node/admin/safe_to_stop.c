@@ -64,6 +64,19 @@ electors_of(const struct ring_view *view, const struct ring_list *list)
                               view->write_quorum);
 }
 
+/* Return true if the other nodes would serve without a quorum. */
+static bool
+stays_sloppy(const struct ring_view *view)
+{
+    uint32_t needed = view->sloppy_majority, others = 0;
+
+    for (uint32_t i = 1; i < RING_NUMBERS && others < needed; i++)
+        others += i != view->self &&
+                  (ring_view_health(view, i) & PEER_REACHABLE) &&
+                  ring_view_is_local_owner(view, i);
+    return !view->is_strict && others >= needed;
+}
+
 /* Return true if these other owners can read, write and elect a primary. */
 static bool
 is_quorum(const struct ring *ring, const struct ring_list *list,
@@ -87,7 +100,7 @@ is_quorum(const struct ring *ring, const struct ring_list *list,
     /* With W = 1 an election needs all electors, and only a sloppy ring can do
      * without one. */
     return votes >= ring_view_overlap(count, w) ||
-           (!atomic_load(&view->is_strict) && votes + 1 == count);
+           (votes + 1 == count && stays_sloppy(view));
 }
 
 /* An owner that does not count, and why. */

@@ -1,6 +1,7 @@
 #include "node/reports/checks.h"
 
 #include "node/reports/exposure.h"
+#include "node/reports/majority_check.h"
 #include "node/reports/moved_node.h"
 #include "node/reports/outdated_log.h"
 #include "node/reports/skipped_release.h"
@@ -12,6 +13,7 @@ checks_run(struct worker *worker, const struct diagnosis_sink *sink)
     exposure_check(worker, sink);
     access_check(worker, sink);
     moved_node_check(worker, sink);
+    majority_check(worker, sink);
     skipped_release_check(worker, sink);
     outdated_log_tick(worker);
 }

@@ -3,7 +3,9 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/diagnosis/finding.h"
 #include "node/inside.h"
+#include "node/reports/majority_check.h"
 
 #include <stdio.h>
 
@@ -193,6 +195,18 @@ CASE(outnumbered, a_command_confirms_the_links_of_its_majority)
     sim_free(sim);
 }
 
+CASE(outnumbered, the_last_of_two_nodes_is_no_reason_to_stop_the_other)
+{
+    struct sim_ring ring = {.replicas = 2, .read_quorum = 1, .write_quorum = 1};
+    struct sim *sim = ring_of(&ring, 2, 1);
+
+    cr_assert(says(sim, 0, "KULA.SAFETOSTOP", "safe\r\n:1"));
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum majority", OK);
+    (void)sim_run_for(sim, GOSSIP_MS);
+    cr_assert(says(sim, 0, "KULA.SAFETOSTOP", "safe\r\n:0"));
+    sim_free(sim);
+}
+
 CASE(outnumbered, reads_keep_their_leases)
 {
     struct sim *sim = ring_in(6, 3, 0);
@@ -217,4 +231,47 @@ CASE(outnumbered, acts_as_0_below_the_feature_level)
     (void)sim_run_for(sim, 500);
     serves_nothing(sim, 0);
     sim_free(sim);
+}
+
+static void
+note_offer(void *self, const struct finding *finding)
+{
+    *(bool *)self = finding->code == FINDING_ZONE_CAN_BE_STALE;
+}
+
+static bool
+is_offered(struct sim *sim, uint32_t node)
+{
+    bool is_found = false;
+
+    majority_check(&sim_node(sim, node)->workers[0],
+                   &(struct diagnosis_sink){note_offer, &is_found});
+    return is_found;
+}
+
+CASE(outnumbered, is_offered_only_where_it_stops_a_stale_zone)
+{
+    static const struct {
+        uint32_t nodes, racks;
+        bool is_offered, is_ever_stale;
+    } rings[] = {{6, 3, true, false},
+                 {4, 3, true, false},
+                 {3, 3, false, false},
+                 {6, 2, false, true},
+                 {5, 5, false, false}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rings); i++) {
+        struct sim_ring ring = {.replicas = 3, .racks = rings[i].racks};
+        struct sim *sim = ring_of(&ring, rings[i].nodes, 1);
+
+        (void)sim_run_for(sim, GOSSIP_MS);
+        cr_assert(is_offered(sim, 0) == rings[i].is_offered, "ring %zu", i);
+        SAYS(sim, 0, "CONFIG SET sloppy-quorum majority", OK);
+        (void)sim_run_for(sim, GOSSIP_MS);
+        cr_assert(!is_offered(sim, 1));
+        cr_assert(says(sim, 1, "KULA.STATUS", "zone can be stale") ==
+                      rings[i].is_ever_stale,
+                  "ring %zu", i);
+        sim_free(sim);
+    }
 }

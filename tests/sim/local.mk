@@ -66,6 +66,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_flush_cost.c \
 	tests/sim/stories/ring_stories_forget.c \
 	tests/sim/stories/coord_probe.c \
+	tests/sim/stories/ring_stories_heirs.c \
 	tests/sim/stories/ring_stories_holders.c \
 	tests/sim/stories/ring_stories_keyless.c \
 	tests/sim/stories/ring_stories_keys.c \
@@ -269,6 +270,12 @@ tests_sim_outage_swarm_SOURCES = tests/sim/swarms/outage_swarm.c \
 	$(ordered_world_sources)
 tests_sim_outage_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_outage_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/heirs_swarm
+unsanitized_programs += tests/sim/heirs_swarm
+tests_sim_heirs_swarm_SOURCES = tests/sim/swarms/heirs_swarm.c \
+	$(ordered_world_sources)
+tests_sim_heirs_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_heirs_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
 	tests/sim/stories/ordered_stories_datacenters.c \

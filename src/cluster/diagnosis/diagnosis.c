@@ -398,6 +398,18 @@ recommend_heirs(struct writer *writer)
     buf_must_printf(&writer->command, " --force");
 }
 
+static void
+announce_recovery(struct writer *writer)
+{
+    writer_say(writer, "Empty nodes have taken the places of ");
+    writer_say_names(writer, is_failed);
+    writer_say(writer,
+               ". After ten node timeouts without a majority, the ring admits "
+               "them by itself. That loses the data that no live node has. "
+               "Wait:");
+    buf_must_printf(&writer->command, "kula-ctl status --wait");
+}
+
 /* A removed node stays in the map until its copies have been rebuilt. */
 static bool
 has_removed_owner(const struct diagnosis_input *input)
@@ -455,6 +467,9 @@ report_outage(struct writer *writer)
         writer_say(writer,
                    "The ring is rebuilding a removed node's copies. Wait:");
         buf_must_printf(&writer->command, "kula-ctl jobs --wait");
+    } else if (input->will_recover && have_failed) {
+        fix = FINDING_AWAIT_RECOVERY;
+        announce_recovery(writer);
     } else if (are_heirs_stuck(input, unreachable)) {
         fix = FINDING_RESTORE_MAJORITY;
         recommend_heirs(writer);

@@ -41,6 +41,7 @@ struct diagnosis_input {
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;
     bool is_conditional_auto; /* conditional-writes */
+    bool will_recover;        /* by itself; see topology/recovery.h */
     enum refusal refusal;     /* of this node */
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;

@@ -36,9 +36,10 @@ class SshHosts:
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout + done.stderr
 
-    def start_ring(self):
-        """Only the first three hosts are seeds."""
-        self.sh(f"kula-ctl init shop {' '.join(self.addresses[:3])}")
+    def start_ring(self, edit=""):
+        """Only the first three hosts are seeds. `edit` is a script for sed."""
+        self.sh(f"kula-ctl init shop {' '.join(self.addresses[:3])}; "
+                f"sed -i '{edit}' shop/ring")
         for number, host in enumerate(self.addresses):
             self.sh(f"ssh {host} 'kula-ctl join zone-{number} && "
                     "systemctl enable --now kula-server' <shop/ring")

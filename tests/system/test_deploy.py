@@ -181,6 +181,36 @@ def test_failures_are_named_and_a_repetition_completes(tmp_path):
         assert hosts.restarts() == [1, 0, 0]
 
 
+@pytest.mark.full
+def test_serves_a_stopped_node_and_moves_the_client_port(tmp_path):
+    with ssh_hosts(tmp_path) as hosts:
+        hosts.start_ring()
+        hosts.sh("ssh 10.0.0.3 systemctl stop kula-server")
+        hosts.await_down("10.0.0.3")
+        hosts.sh(f"kula-ctl adduser shop billing; {DEPLOY}", 5)
+        said = hosts.sh(f"{DEPLOY} 10.0.0.3", 5)
+        assert "its node does not run" in said
+        assert re.findall(r"node \d \((.*?)\)", said) == ["10.0.0.3"]
+        hosts.sh("ssh 10.0.0.3 systemctl enable --now kula-server; "
+                 "kula-ctl --ring shop/ring status --wait")
+
+        for old, new in (6379, 6380), (6380, 6381):
+            hosts.sh(f"sed -i 's/^tls-port {old}/tls-port {new}/' shop/ring; "
+                     f"{DEPLOY}")
+        hosts.sh(f"{DEPLOY} --restart")
+        status = hosts.sh("kula-ctl --ring shop/ring status")
+        assert all(f"{host}:6381 " in status for host in hosts.addresses)
+        assert "running" not in hosts.sh("ls /etc/netns/*/kula")
+
+
+@pytest.mark.full
+def test_adds_tls_beside_a_plain_port(tmp_path):
+    with ssh_hosts(tmp_path) as hosts:
+        hosts.start_ring("s/^port 0/port 6390/; /^tls-port/d")
+        hosts.sh(f"echo tls-port 6379 >>shop/ring; {DEPLOY} --restart --wait=90")
+        assert hosts.logins("app", hosts.password("app")) == 3
+
+
 def test_a_destination_cannot_be_an_option_or_a_command(tmp_path):
     run(CTL, "init", "shop", "127.0.0.1", cwd=tmp_path, check=True)
     for word in "-oProxyCommand=x", "a;b", "a b", "$(a)", "":

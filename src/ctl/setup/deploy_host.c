@@ -11,7 +11,17 @@
 #define FILE_START "== ring file =="
 #define WARNING "Warning: "
 
-enum { SCRIPT_ROOM = 1024, RELOAD_WAIT_S = 15 };
+/* A new client port waits for a restart. Until then, the host's kula-ctl
+ * reaches the node only with the former file, so that is kept. FIND_NODE puts
+ * the options for it in $at, or deletes it once it is needless. */
+#define INSTALLED HOST_FOLDER "/" RING_FILE
+#define FORMER INSTALLED ".running"
+#define KEEP_FORMER "test -f " FORMER " || cp -p " INSTALLED " " FORMER "; "
+#define FIND_NODE                                                              \
+    "at=; if test -f " FORMER "; then kula-ctl version >/dev/null 2>&1 && "    \
+    "rm " FORMER " || at=\"--ring " FORMER " -h 127.0.0.1\"; fi; "
+
+enum { SCRIPT_ROOM = 2048, RELOAD_WAIT_S = 15 };
 
 void
 deploy_host_deinit(struct deploy_host *host)
@@ -67,8 +77,8 @@ deploy_host_inspect(struct deploy_host *host)
 {
     const struct remote_call call = {
         .destination = host->destination,
-        .script = "kula-ctl nodes --json 2>/dev/null || true; echo " FILE_START
-                  "; cat " HOST_FOLDER "/" RING_FILE};
+        .script = FIND_NODE "kula-ctl nodes $at --json 2>/dev/null || true; "
+                            "echo " FILE_START "; cat " INSTALLED};
     struct buf out = {0};
 
     if (remote_run(&call, &out, &host->error)) {
@@ -111,6 +121,17 @@ has_digest(const struct deploy_host *host, const char *wanted)
     return self != NULL && (digest[0] == '\0' || strcmp(digest, wanted) == 0);
 }
 
+/* kula-ctl prefers the TLS port. */
+static bool
+keeps_port(const struct settings *from, const struct settings *to)
+{
+    int64_t secure = settings_int(to, SETTING_TLS_PORT);
+
+    return secure == settings_int(from, SETTING_TLS_PORT) &&
+           (secure != 0 ||
+            settings_int(to, SETTING_PORT) == settings_int(from, SETTING_PORT));
+}
+
 void
 deploy_host_install(struct deploy_host *host, const struct ring_copy *ring,
                     struct buf *warnings)
@@ -123,12 +144,13 @@ deploy_host_install(struct deploy_host *host, const struct ring_copy *ring,
 
     (void)snprintf(
         script, sizeof(script),
-        "kula-ctl join; systemctl reload kula-server || { echo It has the "
-        "file, but its node does not run. >&2; exit 1; }; "
+        "%skula-ctl join; systemctl reload kula-server || { echo It has the "
+        "file, but its node does not run. >&2; exit 1; }; " FIND_NODE
         "end=$(($(date +%%s) + %d)); while test $(date +%%s) -lt $end; do "
-        "sleep 0.1; seen=$(kula-ctl nodes --json 2>/dev/null) || continue; "
+        "sleep 0.1; seen=$(kula-ctl nodes $at --json 2>/dev/null) || continue; "
         "case $seen in *%s*) break;; *ring_file???[0-9a-f]*) ;; *) break;; "
         "esac; done; printf %%s \"$seen\"",
+        keeps_port(host->installed.settings, ring->settings) ? "" : KEEP_FORMER,
         (int)RELOAD_WAIT_S, ring->file->digest);
     if (remote_run(&call, &out, &host->error)) {
         json_decref(host->nodes);
@@ -153,16 +175,18 @@ deploy_host_restart(struct deploy_host *host, int64_t wait_s)
                                      .shows_errors = true};
     struct buf out = {0};
 
-    /* Only the output of the step that fails is kept. */
+    /* Only the output of the step that fails is kept. If the former port
+     * stays, the status uses it: the later nodes may not have TLS yet. */
     (void)snprintf(
         script, sizeof(script),
-        "fail() { printf \"%%s %%s\" \"$1\" \"$said\"; exit 1; }; "
-        "said=$(kula-ctl safe-to-stop --reserve --wait) || fail \"not "
+        "fail() { printf \"%%s %%s\" \"$1\" \"$said\"; exit 1; }; " FIND_NODE
+        "said=$(kula-ctl safe-to-stop $at --reserve --wait) || fail \"not "
         "restarted:\"; "
         "said=$(systemctl restart kula-server 2>&1) || fail \"the restart "
         "failed:\"; "
-        "said=$(kula-ctl status --wait=%lld) || { said=$(echo \"$said\" | head "
-        "-n 1); fail \"restarted, but:\"; }",
+        "test -z \"$at\" || kula-ctl version $at >/dev/null 2>&1 || at=; "
+        "said=$(kula-ctl status $at --wait=%lld) || { said=$(echo \"$said\" | "
+        "head -n 1); fail \"restarted, but:\"; }; rm -f " FORMER,
         (long long)wait_s);
     host->is_restarted = remote_run(&call, &out, &host->error);
     if (!host->is_restarted && out.used > 0) {
@@ -176,7 +200,8 @@ json_t *
 deploy_host_status(const struct deploy_host *host)
 {
     const struct remote_call call = {.destination = host->destination,
-                                     .script = "kula-ctl status --json"};
+                                     .script = FIND_NODE
+                                     "kula-ctl status $at --json"};
     struct buf out = {0}, error = {0};
     json_t *nodes;
 

@@ -187,15 +187,16 @@ confirm_by_status(struct deploy_ring *ring, const struct deploy_host *host)
 void
 deploy_ring_confirm(struct deploy_ring *ring)
 {
-    const struct deploy_host *served = NULL;
+    const struct deploy_host *informant = NULL;
     bool is_in_doubt = false;
 
     for (uint32_t i = 0; i < ring->host_count; i++) {
         const struct deploy_host *host = ring->hosts[i];
         const char *id = deploy_host_field(deploy_host_self(host), "id");
 
+        if (host->has_loaded || (informant == NULL && is_witness(host)))
+            informant = host;
         if (!host->has_loaded) continue;
-        served = host;
         /* A node may have joined meanwhile. */
         if (is_witness(host)) add_members(ring, host);
         for (uint32_t j = 0; j < ring->member_count; j++)
@@ -203,7 +204,7 @@ deploy_ring_confirm(struct deploy_ring *ring)
     }
     for (uint32_t i = 0; i < ring->member_count; i++)
         is_in_doubt |= ring->members[i].is_live && !ring->members[i].has_loaded;
-    if (is_in_doubt && served != NULL) confirm_by_status(ring, served);
+    if (is_in_doubt && informant != NULL) confirm_by_status(ring, informant);
 }
 
 void

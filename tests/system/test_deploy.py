@@ -207,7 +207,8 @@ def test_serves_a_stopped_node_and_moves_the_client_port(tmp_path):
 def test_adds_tls_beside_a_plain_port(tmp_path):
     with ssh_hosts(tmp_path) as hosts:
         hosts.start_ring("s/^port 0/port 6390/; /^tls-port/d")
-        hosts.sh(f"echo tls-port 6379 >>shop/ring; {DEPLOY} --restart --wait=90")
+        hosts.sh(f"echo tls-port 6379 >>shop/ring; "
+                 f"{DEPLOY} --restart --wait=90")
         assert hosts.logins("app", hosts.password("app")) == 3
 
 

@@ -96,7 +96,8 @@ def test_the_status_names_the_nodes_whose_file_differs(operator):
     assert operator.findings() == differ(*HOSTS)
     for host in HOSTS[:2]:
         operator.copy(operator.text(), host)
-    wait_for(lambda: operator.accepts("app", operator.password("app"), HOSTS[2]))
+    password = operator.password("app")
+    wait_for(lambda: operator.accepts("app", password, HOSTS[2]))
     wait_for(lambda: operator.findings() == differ(HOSTS[2]))
     assert operator.findings("shop/ring.old") == differ(*HOSTS[:2])
 

@@ -79,7 +79,7 @@ def test_compose(make_ring, tmp_path, is_upgrade):
     folder = TOP / "utils/container"
     values = {"KULA_PASSWORD": "password", "KULA_RING_SECRET": "s" * 32,
               "KULA_HOST": "127.0.0.1", "KULA_REPLICAS": "auto",
-              "KULA_SERVER_VIEW": "ring"}
+              "KULA_SERVER_VIEW": "ring", "KULA_DISCONNECT": "all"}
     text = re.search(r"content: \|\n(.*?)\n\n",
                      (folder / "compose.yaml").read_text(), re.S)[1]
     ring = make_ring(3)

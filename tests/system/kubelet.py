@@ -82,7 +82,7 @@ class Kubelet(threading.Thread):
         if "secretKeyRef" in source:
             reference = source["secretKeyRef"]
             return self._secret(reference["name"])[reference["key"]]
-        return row["value"]
+        return row["value"].replace("$$", "$")
 
     def _files(self, pod, volume):
         """Return the files of a volume, or of one source of a projected one."""
@@ -126,6 +126,9 @@ class Kubelet(threading.Thread):
         volumes = {row["name"]: row for row in pod["spec"].get("volumes", [])}
         files = {name: self._files(pod, row) for name, row in volumes.items()}
         env = {row["name"]: self._variable(pod, row) for row in spec["env"]}
+        if env.get("KULA_URL", "").startswith("rediss://127.0.0.1"):
+            # No certificate has the address that stands for a pod's loopback.
+            env.setdefault("KULA_SNI", "localhost")
         container = self.engine.create(*self._names(pod))
         container.env = {**env, "KUBERNETES_SERVICE_HOST": "127.0.0.1",
                          "KUBERNETES_SERVICE_PORT": str(self.plane.port)}

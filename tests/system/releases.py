@@ -75,6 +75,17 @@ def old_server(commit):
     return server
 
 
+def old_chart(folder):
+    """Unpack the previous release's Helm chart, and return its path."""
+    archive = folder / "chart.tar"
+    if not shutil.which("git") or run(
+            "git", "archive", "-o", archive, LATEST, "utils/helm",
+            cwd=TOP).returncode != 0:
+        pytest.skip(f"needs commit {LATEST}")
+    run("tar", "xf", archive, cwd=folder, check=True)
+    return folder / "utils/helm/kula"
+
+
 def level(node):
     return pairs(node.call("KULA.FEATURE"))["level"]
 

@@ -16,9 +16,9 @@ import redis
 
 from containers import running_engine
 from control_plane import ControlPlane
-from harness import TIMEOUT, TOP, pairs, wait_for
+from harness import CTL, TIMEOUT, TOP, pairs, run, wait_for
 from kubelet import HOSTS, Kubelet, passes
-from releases import LATEST, old_server
+from releases import LATEST, old_chart, old_server
 from steady_load import SteadyLoad
 
 pytestmark = pytest.mark.full
@@ -30,12 +30,20 @@ KEYS = {f"key:{i}": f"value:{i}" for i in range(2000)}
 # A busy test machine must not look like a failure.
 QUICK = {"preStopDelaySeconds": 0,
          "config": "io-threads 1\nquorum-timeout-ms 10000\n"}
+OTHER_CONTAINER = {"image": "other", "securityContext": {
+    "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
 EVERYTHING = {
     "tls": {"enabled": True, "authClients": True}, "rack": "zone",
-    "autoscaling": {"enabled": True}, "persistence": {"storageClass": "fast"},
+    "autoscaling": {"enabled": True},
+    "persistence": {"storageClass": "fast", "annotations": {"a": "claim"}},
     "image": {"tag": 1, "pullSecrets": [{"name": "registry"}]},
     "spread": {"zones": "DoNotSchedule"},
-    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"},
+                "nodePort": 30379, "loadBalancerSourceRanges": ["10.0.0.0/8"]},
+    "serviceAccount": {"annotations": {"a": "account"}},
+    "initContainers": [{"name": "first", **OTHER_CONTAINER}],
+    "sidecars": [{"name": "exporter", "ports": [{"containerPort": 9121}],
+                  **OTHER_CONTAINER}],
     "networkPolicy": {"clients": [{"podSelector": {}}],
                       "monitors": [{"namespaceSelector": {}}]},
     "monitoring": {
@@ -58,6 +66,8 @@ EVERYTHING = {
     "extraVolumes": [{"name": "dumps", "emptyDir": {}}],
     "extraVolumeMounts": [{"name": "dumps", "mountPath": "/dumps"}],
     "priorityClassName": "system-cluster-critical"}
+RING_FILE = {"ringSecret": "shop", "monitoring": {"serviceMonitor": True},
+             "backup": {"enabled": True, "existingClaim": "backups"}}
 LEAST = {
     "replicaCount": 1, "copies": 1, "persistence": {"enabled": False},
     "auth": {"enabled": False, "existingSecret": "mine"},
@@ -108,9 +118,28 @@ class Release:
         self.run("helm", "upgrade", "--install", "kula", CHART, "-f", "-",
                  input=json.dumps({**QUICK, **values}))
 
+    def add_ring_file(self):
+        """Create the Secret `shop`, and return its folder."""
+        folder = self.kubelet.engine.root / "shop"
+        run(CTL, "init", "shop", "--kubernetes",
+            f"kula.{self.kubelet.namespace}", cwd=folder.parent, check=True)
+        self.run("kubectl", "create", "secret", "generic", "shop",
+                 f"--from-file={folder}")
+        return folder
+
     def scale(self, count):
         """Use the scale subresource, as an autoscaler does."""
         self.run("kubectl", "scale", "statefulset/kula", f"--replicas={count}")
+
+    def back_up(self):
+        """Run the CronJob's pod, and return its exit code."""
+        job = json.loads(self.run(
+            "kubectl", "get", "cronjob/kula", "-o",
+            "jsonpath={.spec.jobTemplate.spec.template}"))
+        job["metadata"]["name"] = "backup"
+        self.kubelet.plane.api("POST", f"{self.kubelet.base}/pods", job)
+        self.wait_for(lambda: "backup" in self.kubelet.pods)
+        return self.kubelet.pods["backup"].process.wait(TIMEOUT)
 
     def wait_for(self, condition):
         wait_for(lambda: self.kubelet.failure or condition())
@@ -132,7 +161,7 @@ def release(plane, tmp_path):
     for program in "curl", "jq", "redis-cli":
         if not shutil.which(program):
             pytest.skip(f"{program} is not installed")
-    namespace = tmp_path.name.replace("_", "-")
+    namespace = tmp_path.name.replace("_", "-").lower()
     plane.create_namespace(namespace)
     with running_engine(tmp_path) as engine:
         with Kubelet(plane, engine, namespace) as kubelet:
@@ -147,7 +176,8 @@ def read_keys(pod):
     ("usual", {}, {"PodDisruptionBudget", "NetworkPolicy", "Secret"}),
     ("everything", EVERYTHING, {"HorizontalPodAutoscaler", "ServiceMonitor",
                                 "PrometheusRule", "ClusterRole", "CronJob"}),
-    ("least", LEAST, set())], ids=["usual", "everything", "least"])
+    ("ring-file", RING_FILE, {"ServiceMonitor", "CronJob", "Secret"}),
+    ("least", LEAST, set())], ids=["usual", "everything", "ring-file", "least"])
 def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
     given = {"input": json.dumps(values)}
     plane.run("helm", "lint", "--strict", CHART, "-f", "-", **given)
@@ -164,11 +194,134 @@ def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
     ("replicaCount=2", "2 pods cannot hold 3 copies"),
     ("replicas=5", "replicas"),
     ("eviction.databases.1=never", "eviction"),
+    ("ringSecret=shop,auth.password=mine", "remove the values auth"),
+    ("ringSecret=shop,auth.enabled=false", "remove the values auth"),
+    ("ringSecret=shop,tls.existingSecret=mine", "remove the values auth"),
     ("backup.enabled=true", "needs backup.existingClaim"),
     ("auth.enabled=false,monitoring.serviceMonitor=true", "needs auth")])
 def test_bad_values_are_refused(plane, setting, message):
     result = plane.attempt("helm", "template", CHART, "--set", setting)
     assert result.returncode != 0 and message in result.stderr
+
+
+def test_further_containers_annotations_and_ports(plane):
+    def read(kind, path):
+        return plane.run("kubectl", "-n", "further", "get", kind,
+                         EVERYTHING["fullnameOverride"], "-o",
+                         f"jsonpath={{{path}}}").split()
+
+    plane.create_namespace("further")
+    plane.run("helm", "install", "kula", CHART, "-n", "further", "-f", "-",
+              input=json.dumps({**EVERYTHING, "service": {
+                  **EVERYTHING["service"], "nodePort": 30380}}))
+    assert read("sts", "..containers[*].name") == ["kula", "exporter"]
+    assert read("sts", "..initContainers[*].name") == ["first"]
+    assert read("sts", "..volumeClaimTemplates..annotations.a") == ["claim"]
+    assert read("serviceaccount", "..annotations.a") == ["account"]
+    assert read("service", "..ports[?(@.port==6379)].nodePort") == ["30380"]
+    assert read("service", "..loadBalancerSourceRanges[*]") == ["10.0.0.0/8"]
+    assert read("networkpolicy", "..ingress[2]..port") == ["8379", "9121"]
+
+
+def conf_of(text):
+    """Return kula.conf from a rendered chart."""
+    return re.search(r"  kula.conf: \|\n((?:    .*\n)*)", text)[1]
+
+
+class Installer:
+    """It installs releases whose pods never run."""
+
+    def __init__(self, plane, tmp_path):
+        self.plane = plane
+        self.namespace = tmp_path.name.replace("_", "-").lower()
+        plane.create_namespace(self.namespace)
+
+    def attempt(self, *options, chart=CHART):
+        return self.plane.attempt("helm", "upgrade", "--install", "kula", chart,
+                                  "-n", self.namespace, *options)
+
+    def apply(self, *options, chart=CHART):
+        """Return the release's kula.conf."""
+        result = self.attempt(*options, chart=chart)
+        assert result.returncode == 0, result.stderr
+        path = f"/api/v1/namespaces/{self.namespace}/configmaps/kula"
+        return self.plane.api("GET", path)["data"]["kula.conf"]
+
+
+@pytest.fixture
+def installer(plane, tmp_path):
+    return Installer(plane, tmp_path)
+
+
+def test_a_new_release_gets_the_recommended_settings_and_keeps_them(installer):
+    lines = "server-view ring\nquorum-error-disconnect all\n"
+    conf = installer.apply()
+    assert lines in conf and installer.apply() == conf
+    without = conf.replace(lines, "")
+    assert installer.apply("--set", "recommendedSettings=false") == without
+    assert installer.apply("--reset-values") == without
+
+
+@pytest.mark.parametrize("values", [
+    "config=maxclients 99", "persistence.enabled=false,auth.enabled=false",
+    "tls.enabled=true,auth.usersSecret=users,cluster.enabled=true,copies=3,"
+    "eviction.prefixes.bull=noeviction,sentinel.enabled=false"])
+def test_an_upgrade_from_the_last_chart_keeps_kula_conf(plane, installer,
+                                                        tmp_path, values):
+    old = old_chart(tmp_path)
+    before, after = (conf_of(plane.run("helm", "template", "kula", chart,
+                                       "--set", values))
+                     for chart in (old, CHART))
+    assert before == after
+    for options in ["--reuse-values"], ["--set", values]:
+        conf = installer.apply("--set", values, chart=old)
+        assert installer.apply(*options) == conf
+
+
+@pytest.mark.parametrize("first, second, message", [
+    ("shop", "", "installed with ringSecret"), ("", "shop", "cannot be added")])
+def test_a_release_cannot_gain_or_lose_its_ring_file(installer, first, second,
+                                                     message):
+    conf = installer.apply("--set", f"ringSecret={first}")
+    assert message in installer.attempt("--set", f"ringSecret={second}").stderr
+    assert installer.apply("--reuse-values") == conf
+
+
+@pytest.mark.parametrize("values, wanted", [
+    ("copies=3", "evicts keys (allkeys-lru)"),
+    ("config=maxmemory-policy noeviction", "refuses writes"),
+    ("recommendedSettings=false", "need recommendedSettings=true"),
+    ("ringSecret=absent", "WARNING: The pods cannot start"),
+    ("resources.limits.memory=1.5Gi", "WARNING: The memory request"),
+    ("resources.limits.memory=1024Mi", "evicts keys"),
+    ("rack=zone,replicaCount=4", "WARNING: In three zones")])
+def test_the_notes(installer, values, wanted):
+    notes = installer.attempt("--set", values).stdout
+    assert wanted in notes and notes.count("WARNING") == wanted.count("WARNING")
+
+
+@pytest.mark.parametrize("space, options, wanted", [
+    (None, [], "refuses writes"), (None, ["--cache"], "evicts keys"),
+    ("other", [], "WARNING: The ring file does not name")])
+def test_the_notes_read_the_ring_file(plane, installer, tmp_path, space,
+                                      options, wanted):
+    run(CTL, "init", "shop", "--kubernetes",
+        f"kula.{space or installer.namespace}", *options, cwd=tmp_path,
+        check=True)
+    plane.run("kubectl", "-n", installer.namespace, "create", "secret",
+              "generic", "shop", f"--from-file={tmp_path}/shop")
+    notes = installer.attempt("--set", "ringSecret=shop").stdout
+    assert wanted in notes and notes.count("WARNING") == wanted.count("WARNING")
+
+
+@pytest.mark.parametrize("values, is_on", [
+    ({}, False), ({"enabled": False}, True),
+    ({"enabled": False, "replaceLostMajority": None}, True),
+    ({"enabled": False, "replaceLostMajority": False}, False)])
+def test_only_pods_without_volumes_replace_a_lost_majority(plane, values, is_on):
+    rendered = plane.run("helm", "template", CHART, "-f", "-",
+                         input=json.dumps({"persistence": values}))
+    assert ("REPLACE_LOST_MAJORITY=true" in rendered) == is_on
 
 
 def test_the_scheduler_spreads_pods_with_and_without_zones(tmp_path):
@@ -270,7 +423,7 @@ def test_an_upgrade_keeps_the_eviction_policy(plane, request, old, values,
     rendered = plane.run(
         "helm", "template", "kula", CHART, "-n", name, "--dry-run=server",
         "--is-upgrade", "-f", "-", input=json.dumps({**QUICK, **values}))
-    assert re.findall(r"maxmemory-policy (\S+)", rendered) == policies
+    assert re.findall(r"maxmemory-policy (\S+)", conf_of(rendered)) == policies
 
 
 @pytest.mark.parametrize("name, old, copies, is_auto", [
@@ -348,24 +501,35 @@ def test_users_cluster_port_policy_and_backup(release):
     volume = pod.engine.root / "safe"
     for name in "20010101T000000Z", "20020101T000000Z", "lost+found":
         (volume / name).mkdir(parents=True)
-    job = json.loads(release.run("kubectl", "get", "cronjob/kula", "-o",
-                                 "jsonpath={.spec.jobTemplate.spec.template}"))
-    job["metadata"]["name"] = "backup"
-    api("POST", f"{base}/pods", job)
-    release.wait_for(lambda: "backup" in release.kubelet.pods)
-    assert release.kubelet.pods["backup"].process.wait(TIMEOUT) == 0
+    assert release.back_up() == 0
     old, new, _ = sorted(volume.iterdir())
     assert old.name == "20020101T000000Z"
     assert b"saved" in (new / "backup.rdb").read_bytes()
 
 
+def test_a_ring_file_with_an_older_folder(release):
+    """Release 0.9 ended each password file with a newline."""
+    folder = release.add_ring_file()
+    api, base = release.kubelet.plane.api, release.kubelet.base
+    api("PATCH", f"{base}/secrets/shop", {"stringData": {
+        "backup.password": (folder / "backup.password").read_text() + "\n"}})
+    release.apply(**RING_FILE, replicaCount=1, copies=1)
+    pod, = release.wait_healthy(1)
+    assert pod.run("kula-ctl", "config", "get", "maxmemory-policy",
+                   "--json").stdout.count("noeviction")
+    release.run("helm", "test", "kula")
+    assert release.back_up() == 0
+
+
 def test_a_pod_of_the_last_release_can_restart(release):
     """It sees the new ConfigMap, but has its old image and environment."""
     old = old_server(LATEST)
-    release.apply(cluster={"enabled": True, "replicaReads": True})
+    release.apply(cluster={"enabled": True, "replicaReads": True},
+                  persistence={"enabled": False})
     pod = release.wait_healthy(3)[0]
     assert pod.client().config_get("role-port") == {
         "role-port": str(pod.engine.ports[9379])}
+    assert "yes" in pod.client().config_get("replace-lost-majority").values()
     pod.env = {name: pod.env[name] for name in (
         "POD_NAME", "HOST_NAME", "RACK_KIND", "REDISCLI_AUTH")}
     pod.env["PATH"] = f"{old.parent}:{os.environ['PATH']}"

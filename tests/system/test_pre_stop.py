@@ -9,14 +9,19 @@ import pytest
 from harness import TOP, run
 
 STATUS = {"replicas": 3, "nodes": [
-    {"name": f"kula-{i}", "number": i + 1, "role": "member"} for i in range(3)]}
+    {"name": f"kula-{i}", "number": i + 1, "role": "member", "self": i == 0}
+    for i in range(3)]}
+# An empty pod, whose predecessor is still a member.
+EMPTY = {"replicas": 3, "nodes": [
+    *({**row, "self": False} for row in STATUS["nodes"]),
+    {"name": "kula-0", "number": 0, "role": "fresh", "self": True}]}
 WAITED = "the grace period is over"
 # No permit is ever granted. Each sleep advances the clock by 20 s.
 STAND_INS = {
     "date": "cat now",
     "sleep": "now=$(cat now); echo $((now + 20)) >now",
     "curl": 'case "$*" in *http_code*) printf $HTTP; esac; exit 22',
-    "kula-ctl": '[ $1 = status ] || exit 1; echo "$STATUS"; exit $CODE',
+    "kula-ctl": '[ $1 != safe-to-stop ] || exit 1; echo "$STATUS"; exit $CODE',
 }
 
 
@@ -24,6 +29,8 @@ STAND_INS = {
 @pytest.mark.skipif(not shutil.which("jq"), reason="jq is not installed")
 @pytest.mark.parametrize("http, code, status, outcome", [
     (503, 1, STATUS, WAITED),
+    (503, 1, EMPTY, "no other node depends"),
+    (503, 1, {**EMPTY, "nodes": EMPTY["nodes"][:3]}, WAITED),
     (404, 1, STATUS, "stopping without a permit"),
     (503, 3, {"error": "Connection reset by peer"}, WAITED),
     (503, 3, {"error": "Connection refused"}, "not running"),

@@ -3,6 +3,12 @@
 # all but the newest KEEP backups.
 set -eu
 
+# With ringSecret. This also drops the newline that the files of release 0.9 end in.
+if [ -e /run/kula/secret/backup.password ]; then
+    REDISCLI_AUTH=$(cat /run/kula/secret/backup.password)
+    export REDISCLI_AUTH
+fi
+
 rm -rf unfinished
 kula-ctl backup unfinished --wait=300
 mv -T unfinished "$(date -u +%Y%m%dT%H%M%SZ)"

@@ -39,7 +39,7 @@ stays_hopeless() {
 }
 
 query() {
-    printf %s "$status" | jq -r --arg pod "$POD_NAME" "$@"
+    printf %s "$status" | jq -r "$@"
 }
 
 # Print the replica count, "gone" after an uninstall, or "unknown".
@@ -103,11 +103,13 @@ scale_down() {
 
 # shellcheck disable=SC2016
 step() {
-    role=$(query '[.nodes[] | select(.name == $pod and .number > 0)]
-        | max_by(.number) | .role // "none"')
+    # The name would not do: an earlier pod that had it may still be a member.
+    number=$(kula-ctl nodes --json 2>/dev/null | jq '.nodes[]? | select(.self).number')
+    [ -n "$number" ] || return
+    role=$(query --argjson own "$number" '.nodes[] | select(.number == $own).role')
     copies=$(query 'if .replicas_mode == "auto" then 3 else .replicas end')
     members=$(query '.nodes | length')
-    if [ "$role" = none ] || [ "$members" -le 1 ]; then
+    if [ "$number" -eq 0 ] || [ "$members" -le 1 ]; then
         finish "no other node depends on this one"
     fi
     replicas=$(read_replicas)

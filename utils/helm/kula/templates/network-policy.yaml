@@ -17,7 +17,13 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from: {{ concat (list $nodes $tools) . | toJson }}
       {{- end }}
-    - ports: [{port: 8379}]
+    - ports:
+        - port: 8379
+        {{- range concat (.Values.sidecars | default list) (.Values.initContainers | default list) }}
+        {{- range .ports }}
+        - {port: {{ .containerPort }}, protocol: {{ .protocol | default "TCP" }}}
+        {{- end }}
+        {{- end }}
       {{- with .Values.networkPolicy.monitors }}
       from: {{ toJson . }}
       {{- end }}

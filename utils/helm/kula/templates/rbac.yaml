@@ -2,6 +2,9 @@
 apiVersion: v1
 kind: ServiceAccount
 {{ include "kula.metadata" (list . "") }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 automountServiceAccountToken: false
 ---
 # The preStop hook reads the replica count to tell a scale-down from a restart.

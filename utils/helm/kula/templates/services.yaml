@@ -6,6 +6,9 @@ kind: Service
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   {{- if ne (toString .Values.service.preferSameZone) "false" }}
   {{- /* Only a real cluster lists kinds. Without one, the version is Helm's guess, and the older name is safe. */}}
   {{- if and (.Capabilities.APIVersions.Has "v1/Service") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) }}
@@ -18,7 +21,11 @@ spec:
     {{- include "kula.selector" . | nindent 4 }}
   ports:
     {{- range $name, $port := include "kula.clientPorts" . | fromYaml }}
-    - {name: {{ $name }}, port: {{ $port }}}
+    - name: {{ $name }}
+      port: {{ $port }}
+      {{- if and (eq $name "client") $.Values.service.nodePort }}
+      nodePort: {{ $.Values.service.nodePort }}
+      {{- end }}
     {{- end }}
 ---
 # Nodes find each other through this name, also while they start or leave.

@@ -1,5 +1,5 @@
 debian_tests = tests/system/test_package.py
-container_tests = tests/system/test_containers.py
+container_tests = tests/system/test_containers.py tests/system/test_kubernetes.py
 emulated_tests = tests/system/test_architectures.py
 check_scripts += $(filter-out $(debian_tests) $(container_tests) $(emulated_tests), \
 	$(patsubst $(top_srcdir)/%,%,$(wildcard $(top_srcdir)/tests/system/test_*.py)))

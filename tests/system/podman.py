@@ -1,8 +1,10 @@
 """Run Podman in a private machine, and build the Dockerfile with it."""
 
+import functools
 import os
 
 from debian_root import NO_OPTIMISATION, Root, check
+from private_machine import Machine
 
 SETTINGS = """
 [engine]
@@ -50,3 +52,16 @@ def build_image(machine, archive):
                 "--build-arg", "BUILD=" + os.getenv("KULA_IMAGE_BUILD", "all"),
                 "sources", online=True)
     machine.run("podman", "save", "-o", archive, IMAGE)
+
+
+@functools.cache
+def image_archive(folder):
+    """Return the file that KULA_IMAGE names, or else build it in `folder`."""
+    if "KULA_IMAGE" in os.environ:
+        return os.path.abspath(os.environ["KULA_IMAGE"])
+    (folder / "image").mkdir(exist_ok=True)
+    with Machine(folder / "image") as machine:
+        configure(machine)
+        import_base(machine)
+        build_image(machine, "image.tar")
+    return machine.root / "image.tar"

@@ -18,6 +18,7 @@ from private_machine import ADDRESS
 
 PAUSE = "localhost/pause:latest"
 SOCKET = "/run/containerd/containerd.sock"
+CTR = "ctr", "--address", SOCKET, "--namespace=k8s.io"
 CONTAINERD = """version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt"]
 [plugins."io.containerd.grpc.v1.cri"]
@@ -38,6 +39,7 @@ KUBELET = {
     "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "",
     "oomScoreAdj": 0, "maxOpenFiles": 4096, "failSwapOn": False,
     "evictionHard": {"memory.available": "100Mi"},
+    "syncFrequency": "10s",  # for changed Secrets; usually a minute
     "imageGCHighThresholdPercent": 100, "volumePluginDir": "/run/plugins"}
 # The kubelet sets these, and no namespace confines them. So it gets copies.
 KERNEL_PARAMETERS = """
@@ -46,10 +48,13 @@ for name in kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys \\
     cat /proc/sys/$name >/run/${name##*/}
     mount --bind /run/${name##*/} /proc/sys/$name
 done"""
+# Answers are cached for as long as in a cluster from kubeadm.
 COREFILE = """. {
     kubernetes cluster.local {
         kubeconfig kubeconfig test
+        ttl 30
     }
+    cache 30
 }
 """
 
@@ -67,10 +72,23 @@ def start_containerd(machine, image):
     machine.run("podman", "import", '--change=ENTRYPOINT ["/init", "-P"]',
                 "init.tar", PAUSE)
     machine.run("podman", "save", "-o", "pause.tar", PAUSE)
-    ctr = "ctr", "--address", SOCKET, "--namespace=k8s.io"
-    wait_for(lambda: machine.attempt(*ctr, "version").returncode == 0)
+    wait_for(lambda: machine.attempt(*CTR, "version").returncode == 0)
     for archive in "pause.tar", image:
-        machine.run(*ctr, "images", "import", archive)
+        machine.run(*CTR, "images", "import", archive)
+
+
+def add_variant(machine, image, tag, programs):
+    """Give containerd a copy of the image that has other programs."""
+    name, folder = podman.IMAGE.replace("latest", tag), machine.root / tag
+    folder.mkdir()
+    for program in programs:
+        shutil.copy(program, folder)
+    (folder / "Dockerfile").write_text(
+        f"FROM {podman.IMAGE}\nCOPY kula-* /usr/bin/\n")
+    machine.run("podman", "load", "-i", image)
+    machine.run("podman", "build", "--pull-never", "-t", name, folder)
+    machine.run("podman", "save", "-o", f"{tag}.tar", name)
+    machine.run(*CTR, "images", "import", f"{tag}.tar")
 
 
 def start_host(machine):

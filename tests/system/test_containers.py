@@ -5,16 +5,12 @@ KULA_IMAGE names a file from `podman save` to use in place of a build.
 KULA_IMAGE_BUILD=profiled builds the profile-guided image.
 """
 
-import contextlib
-import functools
 import itertools
 import json
 import os
 import re
 import shutil
 import subprocess
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -23,7 +19,7 @@ import podman
 from conda_forge import find_programs
 from harness import CRASH, CTL, TIMEOUT, TOP, wait_for
 from private_machine import ADDRESS, Machine
-from real_cluster import running_cluster
+from writers import Writers
 
 pytestmark = [pytest.mark.full, pytest.mark.skipif(
     os.geteuid() != 0 or not all(map(shutil.which, ("podman", "debootstrap"))),
@@ -32,18 +28,8 @@ SERVICES = "kula1", "kula2", "kula3"
 
 
 @pytest.fixture(scope="module")
-def image(tmp_path_factory):
-    if "KULA_IMAGE" in os.environ:
-        return os.path.abspath(os.environ["KULA_IMAGE"])
-    with Machine(tmp_path_factory.mktemp("build")) as machine:
-        podman.configure(machine)
-        podman.import_base(machine)
-        podman.build_image(machine, "image.tar")
-    return machine.root / "image.tar"
-
-
-@pytest.fixture(scope="module")
-def docker_host(image, tmp_path_factory):
+def docker_host(tmp_path_factory):
+    image = podman.image_archive(tmp_path_factory.getbasetemp())
     with Machine(tmp_path_factory.mktemp("host")) as machine:
         podman.configure(machine)
         machine.run("podman", "load", "-i", image)
@@ -157,53 +143,13 @@ def compose(compose_path, host, tmp_path):
     return Compose(host, tmp_path)
 
 
-class Writers:
-    """Each client writes new keys, and reconnects after an error."""
-
-    def __init__(self, clients):
-        self.clients = clients
-        self.acknowledged = {kind: [] for kind in clients}
-        self.done = threading.Event()
-
-    def _write(self, kind):
-        keys = (f"{kind}:{i}".encode() for i in itertools.count())
-        while not self.done.wait(0.1):
-            with contextlib.suppress(redis.RedisError,
-                                     redis.exceptions.RedisClusterException):
-                client = self.clients[kind]()
-                while not self.done.wait(0.02):
-                    key = next(keys)
-                    assert client.set(key, key)
-                    self.acknowledged[kind].append(key)
-
-    @contextlib.contextmanager
-    def running(self):
-        with ThreadPoolExecutor(len(self.clients)) as pool:
-            results = pool.map(self._write, self.clients)
-            try:
-                self.wait_for_progress()
-                yield self
-                self.wait_for_progress()
-            finally:
-                self.done.set()
-                list(results)
-
-    def wait_for_progress(self):
-        for kind, keys in self.acknowledged.items():
-            goal = len(keys) + 20
-            wait_for(lambda: len(keys) > goal, f"writes of the {kind} client")
-
-    def check(self, client):
-        for keys in self.acknowledged.values():
-            assert client.mget(keys) == keys
-
-
 def test_make_env_keeps_an_existing_ring(tmp_path):
     subprocess.run(shutil.copy(TOP / "utils/container/make-env", tmp_path),
                    env={"KULA_PASSWORD": "a $b", "KULA_RING_SECRET": "old"},
                    check=True)
     assert {"KULA_PASSWORD='a $b'", "KULA_RING_SECRET='old'", "KULA_HOST=",
-            "KULA_REPLICAS=3"} < {*(tmp_path / ".env").read_text().splitlines()}
+            "KULA_REPLICAS=3", "KULA_DISCONNECT="} < {
+                *(tmp_path / ".env").read_text().splitlines()}
 
 
 def test_compose_serves_the_host(compose, host, tmp_path):
@@ -234,6 +180,7 @@ def test_compose_serves_the_host(compose, host, tmp_path):
                                                  tmp_path / f"backup{i}")
         assert "<title>" in host.run("curl", f"127.0.0.1:{8379 + i}",
                                      "-fu", f"default:{compose.password}")
+    assert [*compose.node(0).config_get("quorum-error-*").values()] == ["all"]
     assert round(compose.node(0).info()["maxmemory"] / 2**30, 2) == 0.8
 
 
@@ -251,7 +198,7 @@ def test_compose_serves_other_containers(compose, host, address):
     assert name in ([address] if address else SERVICES)
     login = "-a", compose.password
     assert cli(*login, "-h", name, "-p", port, "SET", "key", "value") == ["OK"]
-    for name in SERVICES:
+    for name in *SERVICES, "kula":
         assert cli(*login, "-c", "-h", name, "-p", 7379, "GET", "key") == [
             "value"]
     compose.ctl("-h", address or "127.0.0.1", "status", f"--wait={TIMEOUT}")
@@ -301,59 +248,3 @@ def test_compose_loses_no_write(compose, host):
         writers.check(compose.node(i))
     wait_for(lambda: all(row["keys"] >= total for row in json.loads(
         compose.ctl("nodes", "--json"))["nodes"] if row["health"] == "up"))
-
-
-@pytest.fixture
-def cluster(image, tmp_path):
-    if not shutil.which("containerd"):
-        pytest.skip("needs containerd")
-    with Machine(tmp_path) as machine, \
-            running_cluster(machine, image, volumes=6) as plane:
-        plane.create_namespace("shop")
-        plane.run("kubectl", "config", "set-context", "test",
-                  "--namespace=shop")
-        yield functools.partial(plane.run, timeout=10 * TIMEOUT)
-        for words in "get events", "logs --prefix --tail=60 -l app=ring":
-            print(plane.attempt("kubectl", *words.split()).stdout)
-
-
-def test_the_chart_on_a_real_kubelet(cluster):
-    def wait_healthy(count):
-        cluster("kubectl", "rollout", "status", "statefulset/kula")
-        wait_for(lambda: json.loads(cluster(
-            "kubectl", "exec", "kula-0", "--", "kula-ctl", "status", "--json",
-            "--nodes", count, f"--wait={2 * TIMEOUT}"))["replicas"] == count,
-            "a copy on every node")
-
-    def apply(count, values):
-        cluster("helm", "upgrade", "--install", "kula", TOP / "utils/helm/kula",
-                "--reuse-values", "--set", f"replicaCount={count},{values}")
-        wait_healthy(count)
-
-    apply(3, "auth.password=secret,resources.requests.cpu=250m,"
-          "image.repository=localhost/kula,"
-          "podLabels.app=ring,backup.enabled=true,backup.existingClaim=safe")
-    cluster("helm", "test", "kula")
-    client = redis.Redis(
-        cluster("kubectl", "get", "service/kula", "-o",
-                "jsonpath={.spec.clusterIP}"),
-        password="secret", socket_timeout=5)
-    assert round(client.info()["maxmemory"] / 2**30, 2) == 0.8
-    with Writers({"plain": lambda: client}).running() as writers:
-        apply(3, "config=maxclients 999")
-        assert client.config_get("maxclients") == {"maxclients": "999"}
-        for count in 5, 3:
-            writers.wait_for_progress()
-            apply(count, "config=maxclients 999")
-    writers.check(client)
-
-    cluster("kubectl", "create", "-f", "-", input=json.dumps({
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-        "metadata": {"name": "safe"},
-        "spec": {"accessModes": ["ReadWriteOnce"],
-                 "resources": {"requests": {"storage": "1Gi"}}}}))
-    cluster("kubectl", "create", "job", "now", "--from=cronjob/kula")
-    cluster("kubectl", "wait", "job/now", "--for=condition=Complete",
-            f"--timeout={2 * TIMEOUT}s")
-    assert f"Backed up {client.dbsize()} keys" in cluster(
-        "kubectl", "logs", "job/now")

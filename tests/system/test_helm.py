@@ -318,7 +318,7 @@ def test_the_notes_read_the_ring_file(plane, installer, tmp_path, space,
     ({}, False), ({"enabled": False}, True),
     ({"enabled": False, "replaceLostMajority": None}, True),
     ({"enabled": False, "replaceLostMajority": False}, False)])
-def test_only_pods_without_volumes_replace_a_lost_majority(plane, values, is_on):
+def test_pods_without_volumes_replace_a_lost_majority(plane, values, is_on):
     rendered = plane.run("helm", "template", CHART, "-f", "-",
                          input=json.dumps({"persistence": values}))
     assert ("REPLACE_LOST_MAJORITY=true" in rendered) == is_on

@@ -1,6 +1,7 @@
 """Build the Dockerfile, and run the image with real container runtimes.
 
-This needs root and a Debian mirror. `make check-container` runs this file.
+This needs root and a Debian mirror. `make check-container` runs this file,
+and test_kubernetes.py.
 KULA_IMAGE names a file from `podman save` to use in place of a build.
 KULA_IMAGE_BUILD=profiled builds the profile-guided image.
 """

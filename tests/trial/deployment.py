@@ -90,6 +90,11 @@ class Deployment:
 
     def start(self):
         self.ring.start()
+        for node in self.ring[:2]:  # few rings are as they were founded
+            node.kill()
+            shutil.rmtree(node.dir)
+            node.dir.mkdir()
+            self.ring.start()
         if self.choice["entry"] == "address":
             config = self.folder / "haproxy.cfg"
             check = f' check-ssl ca-file "{self.files.ca}"' if self.tls else ""

@@ -280,8 +280,10 @@ all_removals_are_known(const struct look *look)
     return true;
 }
 
+/* With `may_overlap`, it need only have ended since `from_ms`. */
 static const struct item *
-first_removal_after(const struct look *look, int64_t from_ms, int64_t until_ms)
+first_removal_after(const struct look *look, int64_t from_ms, bool may_overlap,
+                    int64_t until_ms)
 {
     const struct history *history = look->versions->history;
     uint32_t i;
@@ -291,7 +293,8 @@ first_removal_after(const struct look *look, int64_t from_ms, int64_t until_ms)
 
         if (item->family == look->family && item->key == look->key &&
             item->kind == ITEM_DELETE && item->found &&
-            item->invoked_ms > from_ms && item->replied_ms < until_ms) {
+            (may_overlap ? item->replied_ms : item->invoked_ms) > from_ms &&
+            item->replied_ms < until_ms) {
             return item;
         }
     }
@@ -318,14 +321,14 @@ is_lost(const struct look *look, const struct seen *before,
          * that of a delete which overlapped it. */
         if (now->value == 0)
             return first_removal_after(look, gone->invoked_ms - 2 * slack_ms,
-                                       now->at_ms) == NULL &&
+                                       true, now->at_ms) == NULL &&
                    all_removals_are_known(look) && look->family != EXPIRING;
         return back == NULL || (back->outcome == OUTCOME_DONE &&
                                 back->replied_ms + slack_ms < gone->invoked_ms);
     }
     if (look->family == EXPIRING || back == NULL) return false;
     return back->outcome == OUTCOME_DONE && all_removals_are_known(look) &&
-           first_removal_after(look, back->replied_ms + slack_ms,
+           first_removal_after(look, back->replied_ms + slack_ms, false,
                                before->at_ms) != NULL;
 }
 

@@ -24,6 +24,7 @@ struct ring_client {
     struct pending pending[PENDING];
     uint32_t first, count;
     struct buf replies; /* owned */
+    int64_t replied_ms; /* a pipeline's next command had to wait until then */
     /* the lock it holds, or has asked for and doesn't know */
     uint32_t lock;
     uint64_t token; /* 0: none */
@@ -560,6 +561,7 @@ take_reply(struct ring_client *client, struct bytes reply)
     struct item *items = history->items + pending->first;
     uint32_t i;
 
+    client->replied_ms = sim_now_ms(client->all->config.sim);
     availability_judge(
         client->all->config.availability,
         &(struct answered_command){client->node, pending->sent_ms,
@@ -686,7 +688,8 @@ think(void *context)
     if (client->was_closed) {
         give_up(client);
     } else if (client->count > 0 &&
-               now_ms - oldest->sent_ms > config->patience_ms) {
+               now_ms - oldest->sent_ms > config->patience_ms &&
+               now_ms - client->replied_ms > config->patience_ms) {
         availability_judge(config->availability,
                            &(struct answered_command){
                                .node = client->node,

@@ -31,7 +31,8 @@ log_clean_begin(struct log *log)
         err = ERR_OK;
     }
     lock_drop(&log->lock);
-    atomic_store(&log->wants_thread, true);
+    /* While the log is one segment, every tick asks in vain. */
+    if (err == ERR_OK) atomic_store(&log->wants_thread, true);
     return err;
 }
 

@@ -41,7 +41,8 @@ all_have_until(struct store *store, int64_t wall_ms)
 }
 
 #define HAS(store, name, text)                                                 \
-    cr_expect(eq(str, (char *)(uintptr_t)vector_of(store, name), text))
+    cr_expect(eq(str, (char *)(uintptr_t)vector_of(store, name),               \
+                 (char *)(uintptr_t)(text)))
 
 static uint64_t
 conflicts(const struct store *store)
@@ -181,6 +182,35 @@ CASE(vector_store, what_all_owners_have_is_forgotten_with_the_next_write)
     HAS(b, "k", "2@120000");
     store_free(a);
     store_free(b);
+}
+
+/* Each write follows one that is still above the horizon. */
+static void
+write_hot_key(bool keeps_siblings, const char *vector)
+{
+    const int64_t later = WALL + 60000;
+    const struct stamp horizon = stamp_next(STAMP_NEVER, WALL + 10, 0);
+    struct store *a = ring_store(1, 1), *b = ring_store(1, 2);
+
+    store_keep_siblings(b, keeps_siblings);
+    put_text(a, "k", "one", WALL);
+    copy_key(a, b, "k", WALL, NULL);
+    put_text(b, "k", "two", later);
+    all_have_until(a, WALL + 10);
+    all_have_until(b, WALL + 10);
+    store_set_purge_bound(b, horizon);
+    put_text(b, "k", "three", later + 1);
+    HAS(b, "k", vector);
+    copy_key(b, a, "k", later + 1, NULL);
+    cr_expect(eq(u64, conflicts(a), 0));
+    store_free(a);
+    store_free(b);
+}
+
+CASE(vector_store, a_hot_key_forgets_old_writers_unless_it_keeps_siblings)
+{
+    write_hot_key(false, "2@60001");
+    write_hot_key(true, "2@60001 1@0");
 }
 
 CASE(vector_store, a_write_that_has_seen_the_other_is_no_conflict)

@@ -3,8 +3,27 @@
 #include "storage/object/siblings.h"
 #include "storage/store/entry.h"
 #include "storage/store/horizon.h"
+#include "storage/store/replicate.h"
 #include "storage/store/slot.h"
 #include "storage/version/counter.h"
+
+/* No conflict is counted below the horizon, so only siblings need such entries.
+ * A key that is written often would inherit them for ever. */
+static void
+drop_old_entries(const struct store *store, uint32_t slot,
+                 const struct object *object, int64_t wall_ms,
+                 struct vector *room)
+{
+    const struct store_key key = {.name = object_key(object)};
+
+    if (room->count == 0 || store_keeps_siblings(store, &key)) return;
+    for (uint32_t i = room->count; i-- > 0;) {
+        struct stamp entry = vector_at(vector_bytes(room), i);
+
+        if (horizon_may_purge(store, slot, entry, wall_ms))
+            vector_drop(room, stamp_node(entry));
+    }
+}
 
 static void
 see_object(const struct store *store, uint32_t slot,
@@ -20,6 +39,7 @@ see_object(const struct store *store, uint32_t slot,
     if (!horizon_may_purge(store, slot, object_newest(object), wall_ms))
         vector_see_all(room, object_vector(object));
     vector_drop(room, store->node);
+    drop_old_entries(store, slot, object, wall_ms, room);
 }
 
 const struct tail *

@@ -130,7 +130,7 @@ struct history_run {
         dice; /* the same events for a seed, whatever the protocol does */
     const char *prefix;
     uint32_t counters;
-    struct {
+    struct sum {
         int64_t acknowledged, unknown;
     } sums[COUNTERS_MAX];
 };
@@ -178,6 +178,25 @@ write_keys(struct history_run *run, uint32_t node)
     }
 }
 
+/* Reset the first counter on one side of a partition, and write on both. The
+ * reset may erase the other side's increments too (consistency.md). */
+static void
+reset_and_write(struct history_run *run, uint32_t one, uint32_t other)
+{
+    struct sum *sum = &run->sums[0];
+    const char *reply = roll(run, 2) == 0
+                            ? call_on_counter(run, one, "SET", 0, "0")
+                            : call_on_counter(run, one, "DEL", 0, "");
+    bool is_reset = reply[0] == '+' || strcmp(reply, ":1\r\n") == 0;
+    int64_t kept;
+
+    if (is_reset) *sum = (struct sum){0};
+    write_keys(run, one);
+    kept = is_reset ? sum->acknowledged : 0;
+    write_keys(run, other);
+    *sum = (struct sum){kept, sum->acknowledged + sum->unknown - kept};
+}
+
 static void
 partition(struct history_run *run)
 {
@@ -188,8 +207,7 @@ partition(struct history_run *run)
     if (past->nodes > 3) side |= 1U << (one + 2) % past->nodes;
     sim_partition(past->sim, side, ~side);
     (void)sim_run_for(past->sim, FORK_MS);
-    write_keys(run, one);
-    write_keys(run, other);
+    reset_and_write(run, one, other);
     sim_heal(past->sim);
     past_settle(past, "a partition");
 }
@@ -291,6 +309,12 @@ is_due(uint64_t seed)
                           : rng_next(&(struct rng){~seed}) >> 63;
 }
 
+bool
+past_frees_numbers(uint64_t seed)
+{
+    return hash_mix(seed, 0) % 4 != 0;
+}
+
 void
 past_live(struct sim *sim, uint32_t nodes, const char *prefix,
           uint32_t counters, struct verdict *verdict)
@@ -300,15 +324,16 @@ past_live(struct sim *sim, uint32_t nodes, const char *prefix,
                               .prefix = counters > 0 ? prefix : "past:counter",
                               .counters = counters > 0 ? counters : 2};
     uint32_t departures = 2, restarts = 2;
+    uint32_t partition_at = 1 + roll(&run, departures + restarts);
 
     ASSERT(counters <= COUNTERS_MAX);
     if (!is_due(sim->config.seed)) return;
     past_settle(&run.past, "the start");
     write_keys(&run, 0);
-    if (nodes > 1) partition(&run);
     while (departures + restarts > 0 && !has_failed(&run.past)) {
         bool is_departure = roll(&run, departures + restarts) < departures;
 
+        if (nodes > 1 && departures + restarts == partition_at) partition(&run);
         *(is_departure ? &departures : &restarts) -= 1;
         live_event(&run, is_departure);
     }

@@ -26,6 +26,8 @@ void past_join(struct past *past, uint32_t count);  /* after the last member */
 void past_leave(struct past *past, uint32_t count); /* the last members */
 void past_restart(struct past *past, uint32_t node);
 
+/* Return sim_ring.frees_numbers for a swarm: true in three seeds of four. */
+bool past_frees_numbers(uint64_t seed);
 /* In half of the seeds, give the ring a history. SIM_HISTORY=1 selects all
  * seeds, and 0 none. The nodes below `nodes` are up, and have no clients yet.
  * No key remains, except for `counters` keys that are named `prefix` and a

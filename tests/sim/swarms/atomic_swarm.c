@@ -510,6 +510,7 @@ run_seed(struct run *run, uint64_t number)
     world.clients.has_rules = has_rules;
     plan(&world, run->nodes);
     if (number >= SIM_TOKENS) world.ring.vnodes = SIM_VNODES;
+    world.ring.frees_numbers = past_frees_numbers(seed);
     if (has_threads) world.config.workers = sim_threads_of_seed(seed);
     world.config.compresses = sim_seed_compresses(world.config.seed);
     world.sim = sim_new(&world.config);

@@ -358,6 +358,7 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
     world.moves_slots = seed % 4 == 3;
     if (has_datacenters) add_datacenters(&world, &config, &ring);
     if (number >= SIM_TOKENS) ring.vnodes = SIM_VNODES;
+    ring.frees_numbers = past_frees_numbers(seed);
     if (world.has_logs) config.log = &log;
     if (has_threads) config.workers = sim_threads_of_seed(seed);
     config.compresses = sim_seed_compresses(config.seed);

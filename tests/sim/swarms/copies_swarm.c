@@ -10,6 +10,7 @@
 #include "cluster/member/layout.h"
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
+#include "sim/past.h"
 #include "sim/swarms/lease_clients.h"
 #include "support/plain.h"
 #include "support/scaled.h"
@@ -410,6 +411,7 @@ run_seed(struct run *run, uint64_t seed)
                                     .racks = seed % 3 == 0 ? world->nodes : 3,
                                     .net_delay_ms = 1 + (int64_t)(seed % 4),
                                     .clock_offset_ms = 100};
+    world->ring.frees_numbers = past_frees_numbers(seed);
     ordered_start(world, seed, 1, started, run->is_noisy);
     ordered_live(world, 0);
     sim_set_setting(world->sim, SETTING_MAXMEMORY, "1mb");

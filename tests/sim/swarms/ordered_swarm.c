@@ -25,6 +25,7 @@
 #include "node/inside.h"
 #include "node/services/settings/state.h"
 #include "sim/ordered_world.h"
+#include "sim/past.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 
@@ -457,6 +458,7 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
         .net_delay_ms = 1 + (int64_t)(seed % 5),
         .clock_offset_ms = 100};
     if (options.has_home) add_datacenters(&world->ring, seed);
+    world->ring.frees_numbers = past_frees_numbers(seed);
     run.members = (1U << started) - 1;
     ordered_start(world, seed,
                   has_threads ? sim_threads_of_seed(seed)

@@ -7,7 +7,7 @@
  */
 #include "sim/swarms/ring_swarm.h"
 
-#include "cluster/member/inside.h"
+#include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
 #include "sim/inside.h"
 #include "storage/log/room.h"
@@ -397,24 +397,11 @@ faults_change_members(struct world *world, struct totals *totals)
     totals->faults[WIPED]++;
 }
 
-/* Three seeds in four free numbers after every removal. */
-static void
-choose_freeing(struct world *world)
-{
-    if (world->ring->frees_numbers || world->sim->config.seed % 4 == 0) return;
-    world->ring->frees_numbers = true;
-    for (uint32_t i = 0; i < world->present; i++) {
-        if (sim_is_up(world->sim, i))
-            sim_members(world->sim, i)->frees_at_once = true;
-    }
-}
-
 void
 faults_recycle_removed(struct world *world, bool at_once)
 {
     uint32_t i;
 
-    choose_freeing(world);
     churn_check(&world->churn);
     for (i = 0; i < world->present; i++) {
         if (!sim_is_up(world->sim, i) ||

@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/state.h"
+#include "sim/past.h"
 #include "sim/threads.h"
 
 #include <stdio.h>
@@ -481,6 +482,7 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     if (world->plan.writes_alone) ring.read_quorum = ring.write_quorum = 1;
     if (number >= SIM_TOKENS || (with->churn && seed % 3 == 0))
         ring.vnodes = SIM_VNODES; /* the latter until a rebalance */
+    ring.frees_numbers = past_frees_numbers(seed);
     ring.lean_least = with->lean ? 1 : 0;
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
@@ -517,8 +519,6 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
                                   .nodes = config.nodes,
                                   .is_noisy = is_noisy,
                                   .lowers_replicas = world->plan.heals_itself};
-    if (world->plan.heals_itself)
-        sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
     if (with->datacenters && seed % 4 != 3) /* the others keep the default */
         sim_set_setting(world->sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (with->types) /* compact the logs all the time */
@@ -526,7 +526,10 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     /* the oracles tell NOQUORUM from UNCERTAIN */
     sim_set_setting(world->sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     if (is_noisy) sim_be_noisy(world->sim);
-    if (wait_quiet(world, UP_MOST_MS, "start")) {
+    past_live(world->sim, world->present, "c", KEYS, &world->verdict);
+    if (world->plan.heals_itself)
+        sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
+    if (world->verdict.count == 0 && wait_quiet(world, UP_MOST_MS, "start")) {
         /* what was queued on a slow link takes its time: 50 KB/s */
         int64_t quiet_ms =
             (ring.slow_links > 0 ? 5 : 1) * (int64_t)QUIET_MOST_MS;

@@ -7,6 +7,7 @@ from typing import NamedTuple
 # The long tests, longest first, and the number of shards of each under --full.
 # Stories always have shards. Only Criterion programs and pytest files can.
 LONG = {
+    "tests/sim/age_swarm": 1,
     "tests/model/check": 1,
     "tests/system/test_client_table.py": 1,
     "tests/sim/ring_swarm": 1,

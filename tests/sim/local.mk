@@ -315,3 +315,11 @@ tests_sim_message_stories_SOURCES = tests/sim/stories/message_stories.c \
 	tests/sim/stories/story.c
 tests_sim_message_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_message_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+
+# A ring over the years.
+check_PROGRAMS += tests/sim/age_swarm
+unsanitized_programs += tests/sim/age_swarm
+tests_sim_age_swarm_SOURCES = tests/sim/swarms/age_swarm.c \
+	tests/sim/swarms/age_load.c tests/sim/swarms/age_probe.c
+tests_sim_age_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_age_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)

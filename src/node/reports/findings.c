@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "cluster/diagnosis/diagnosis.h"
-#include "cluster/diagnosis/matcher.h"
 #include "cluster/member/condition.h"
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
@@ -267,13 +266,11 @@ check_eviction_rules(const struct node *node, struct output *output)
 }
 
 void
-findings_reply(const struct node *node, const char *refuses_writes,
+findings_reply(const struct node *node, enum refusal refusal,
                struct reply *reply)
 {
     struct ring *ring = node_ring(node);
-    struct diagnosis_input input = {
-        .refusal =
-            matcher_refusal(refuses_writes != NULL ? refuses_writes : "")};
+    struct diagnosis_input input = {.refusal = refusal};
     struct output output = {.reply = reply};
     size_t place = reply_defer(reply);
 

@@ -4,16 +4,15 @@
 #ifndef NODE_REPORTS_FINDINGS_H
 #define NODE_REPORTS_FINDINGS_H
 
-#include "base/base.h"
+#include "cluster/diagnosis/finding.h"
 
 struct layout;
 struct node;
 struct reply;
 struct ring;
 
-/* Write the array `findings` of KULA.STATUS. `refuses_writes` may be NULL.
- * Takes the ring lock. */
-void findings_reply(const struct node *node, const char *refuses_writes,
+/* Write the array `findings` of KULA.STATUS. Takes the ring lock. */
+void findings_reply(const struct node *node, enum refusal refusal,
                     struct reply *reply);
 /* Write the array `notes`. */
 void findings_reply_notes(const struct node *node, struct reply *reply);

@@ -2,6 +2,7 @@
  * Runs the commands whose replies make up one node's part of an observation.
  */
 #include "node/services/service/api.h"
+#include "redis/command/refusal.h"
 
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
@@ -92,7 +93,7 @@ observe_run_reports(struct worker *worker, struct client *client,
     if ((wanted & REPORT_FINDINGS) && !is_denial(error)) {
         reply_bulk_str(&reply, "findings");
         findings_reply(worker_node(worker),
-                       cmd_refuses_writes(worker_env(worker)), &reply);
+                       refusal_find(worker_env(worker)).code, &reply);
         count++;
     }
     if (is_denial(error)) {

@@ -7,6 +7,7 @@
  * A node without a ring answers as a ring of one whose slots are all its own.
  */
 #include "node/reports/report.h"
+#include "redis/command/refusal.h"
 
 #include "base/memory.h"
 #include "base/ticks.h"
@@ -709,11 +710,11 @@ put_status(struct report *report)
     const char *state = standing(report, &majority);
 
     const struct cmd_env *env = report->call->env;
-    const char *refuses = cmd_refuses_writes(env);
+    struct write_refusal refusal = refusal_find(env);
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 26 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 27 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -739,7 +740,8 @@ put_status(struct report *report)
     buf_deinit(&policy);
     put_int(report, "eviction_rules_digest",
             policy_digest(policy_rules(env->shared->store)));
-    put_text(report, "refuses_writes", refuses != NULL ? refuses : "");
+    put_text(report, "refuses_writes",
+             refusal.text != NULL ? refusal.text : "");
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
@@ -747,12 +749,13 @@ put_status(struct report *report)
             report->ring != NULL && placement_host_is_rescuing(report->node));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
-    findings_reply(report->node, refuses, report->reply);
+    findings_reply(report->node, refusal.code, report->reply);
     reply_bulk_str(report->reply, "vitals");
     vitals_reply(report->node, report->reply);
     topology_host_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "notes");
     findings_reply_notes(report->node, report->reply);
+    put_text(report, "refusal_code", finding_refusal_name(refusal.code));
 }
 
 /* ---- INFO ---- */

@@ -8,6 +8,7 @@
 #include "redis/command/acl/login.h"
 #include "redis/command/acl/permit.h"
 #include "redis/command/pubsub.h"
+#include "redis/command/refusal.h"
 #include "redis/command/scripting.h"
 #include "redis/command/server/cluster/cluster.h"
 #include "redis/command/server/ring/view.h"
@@ -718,8 +719,8 @@ cmd_is_paused_write(const struct cmd_call *call)
     return false;
 }
 
-const char *
-cmd_refuses_writes(const struct cmd_env *env)
+struct write_refusal
+refusal_find(const struct cmd_env *env)
 {
     const struct cmd_shared *shared = env->shared;
     const struct log *log =
@@ -736,15 +737,28 @@ cmd_refuses_writes(const struct cmd_env *env)
         gate = GATE_OWNER_MEMORY;
     switch (gate) {
     case GATE_OPEN: break;
-    case GATE_MEMORY: return "maxmemory";
-    case GATE_TIER: return "disk-max-bytes";
-    case GATE_OWNER_MEMORY: return "another owner is full";
-    case GATE_SAVE: return "the last save failed";
+    case GATE_MEMORY:
+        return (struct write_refusal){REFUSAL_MEMORY, "maxmemory"};
+    case GATE_TIER:
+        return (struct write_refusal){REFUSAL_TIER, "disk-max-bytes"};
+    case GATE_OWNER_MEMORY:
+        return (struct write_refusal){REFUSAL_OWNER, "another owner is full"};
+    case GATE_SAVE:
+        return (struct write_refusal){REFUSAL_DISK, "the last save failed"};
     case GATE_LOG_WRITES:
-    case GATE_LOG_GROWTH: return disk_error(log);
-    case GATE_OWNER_LOG: return "another owner cannot write to its disk";
+    case GATE_LOG_GROWTH:
+        return (struct write_refusal){REFUSAL_DISK, disk_error(log)};
+    case GATE_OWNER_LOG:
+        return (struct write_refusal){REFUSAL_OWNER,
+                                      "another owner cannot write to its disk"};
     }
-    return NULL;
+    return (struct write_refusal){REFUSAL_NONE, NULL};
+}
+
+const char *
+cmd_refuses_writes(const struct cmd_env *env)
+{
+    return refusal_find(env).text;
 }
 
 bool

@@ -1,4 +1,4 @@
-"""Count what a ring costs, so that two rings with the same data can be compared.
+"""Count what a ring costs, to compare two rings with the same data.
 
 Every command goes through every node, so it does not matter who is primary."""
 
@@ -28,7 +28,7 @@ GAUGES = ("used_memory", "used_memory_dataset", "tombstone_bytes",
           "ring_dirty_slots", "ring_nodes_on_probation")
 IDLE_SECONDS = 3
 GROWTH = 1.2
-# Timing decides how many frames carry a request, and which gossip falls into it.
+# Timing decides how many frames carry a request, and the gossip beside them.
 FRAME_BYTES = 40
 _serials = itertools.count()
 

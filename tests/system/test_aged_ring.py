@@ -1,4 +1,4 @@
-"""A ring that has aged under the previous release is as new after the upgrade."""
+"""A ring that aged under the previous release is as new after the upgrade."""
 
 import pytest
 
@@ -82,7 +82,7 @@ class AgedRing:
 
 
 def is_at_rest(ring):
-    """Return true once probation has ended, and a delete of an absent key leaves
+    """Return true once probation has ended, and deleting an absent key leaves
     no tombstone. The ring then expects no late writes."""
     ring[0].call("DEL", absent_key())
     infos = [node.client().info("ring") for node in ring]

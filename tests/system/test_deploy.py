@@ -43,7 +43,9 @@ def add_a_user(hosts):
     with Client(hosts, "app") as client:
         said = hosts.sh(f"kula-ctl adduser shop billing; {DEPLOY}")
         client.advance()
-    assert "\n    adds user billing\n" in said and "changes" not in said
+    plan = re.search(r"^(.*):\n    adds user billing\n", said, re.MULTILINE)
+    assert sorted(plan[1].split(", ")) == hosts.addresses
+    assert "changes" not in said
     assert hosts.logins("billing", hosts.password("billing")) == 3
     assert client.errors == []
 

@@ -57,6 +57,8 @@ def test_a_later_host_announces_its_name(tmp_path, seed, hostname, records,
     assert told["address"] == announced
     lacks_name = seed != "10.0.0.1" and announced == "10.0.0.4"
     assert bool(told["warnings"]) == lacks_name
+    # The guide's command starts the node before anyone reads the warning.
+    assert ("restart the node" in str(told["warnings"])) == lacks_name
 
 
 def test_the_bus_and_the_console_listen_on_both_families(ring, make_node):

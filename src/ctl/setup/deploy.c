@@ -67,6 +67,7 @@ say_error(const struct deploy *deploy, const struct deploy_host *host)
 static void
 say_changes(const struct deploy *deploy, struct bytes changes)
 {
+    say(deploy, ":\n");
     if (changes.size == 0) say(deploy, "    no changes\n");
     say_lines(deploy, "    ", changes);
 }
@@ -86,7 +87,9 @@ say_targets(const struct deploy *deploy)
         ring_diff(&ring->hosts[i]->installed, &ring->file, &changes);
         if (count > 0 && !bytes_equal(buf_bytes(&changes), buf_bytes(&last)))
             say_changes(deploy, buf_bytes(&last));
-        say(deploy, "%s:\n", ring->hosts[i]->destination);
+        else if (count > 0)
+            say(deploy, ", ");
+        say(deploy, "%s", ring->hosts[i]->destination);
         buf_deinit(&last);
         last = changes;
         count++;

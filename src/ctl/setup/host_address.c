@@ -85,9 +85,10 @@ name_new_host(const struct ring_copy *ring, const union socket_end *source,
     if (has_names)
         buf_must_printf(
             warnings,
-            "No name in the seeds' domains resolves to this host, so clients "
-            "and kula-ctl must call it %s. To use a name, edit "
-            "announce-address in kula.conf before the first start.\n",
+            "No name in the seeds' domains resolves to this host's network "
+            "address, so clients and kula-ctl must call it %s. To use a name, "
+            "edit announce-address in kula.conf, and restart the node if it "
+            "runs.\n",
             address);
 }
 

@@ -7,7 +7,8 @@ import shlex
 import pytest
 import redis
 
-from harness import CTL, TIMEOUT, pairs, run, wait_for
+from harness import CTL, SERVER, TIMEOUT, pairs, run, wait_for
+from releases import LATEST, old_server
 
 pytestmark = pytest.mark.full
 SLOTS = 16384
@@ -192,3 +193,40 @@ def test_json_has_codes_and_nodes(make_ring):
         (row["code"], row["nodes"]) for row in findings(ring[0], "fix")])
     wait_for(lambda: ("peer-not-listening", [number]) in [
         (row["code"], row["nodes"]) for row in findings(ring[0], "setup")])
+
+
+def test_a_mixed_ring_gets_one_line_and_a_code_for_each_finding(make_ring):
+    ring = make_ring(4, *OPTIONS, "--write-quorum", 4)
+    for index, node in enumerate(ring):
+        node.options += ["--node-name", f"cache-{index}"]
+        node.server = old_server(LATEST)
+    ring.start()
+    ring[2].stop()
+    ring[2].server = SERVER
+    ring[2].start()
+    wait_for(lambda: status(ring[2])["healthy"])
+    number, = (row["number"] for row in status(ring[0])["nodes"]
+               if row["name"] == "cache-3")
+    kill(ring, 3)
+
+    def lines(node):
+        report = status(node)
+        return report["headline"].split(";")[0], [
+            (row["code"], row["text"]) for row in report["findings"]]
+
+    wait_for(lambda: ("peer-not-listening", [number]) in [
+        (row["code"], row["nodes"]) for row in findings(ring[0], "setup")])
+    wait_for(lambda: lines(ring[0]) == lines(ring[2])
+             and not any(text.startswith("At ")
+                         for _, text in lines(ring[0])[1]))
+    report = status(ring[0])
+    codes = {row["code"] for row in report["findings"] + report["notes"]}
+    assert "unknown" not in codes
+    assert {"flush-fails", "restart-nodes", "quorum-exceeds-copies"} <= codes
+
+    for node in ring[1], ring[2]:
+        node.call("CONFIG", "SET", "maxmemory", 1)
+    assert {row["name"]: row["refusal_code"] for row in status(ring[0])["nodes"]
+            if row["name"] in ("cache-1", "cache-2")} == {
+                "cache-1": "memory", "cache-2": "memory"}
+    assert pairs(ring[2].call("KULA.STATUS"))["refusal_code"] == "memory"

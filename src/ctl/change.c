@@ -35,7 +35,7 @@ static const struct syntax {
     {"rebalance", 0, 0, 0, 0},
 };
 
-enum outcome { PLANNED, STARTED, FINISHED, TIMED_OUT, CANCELLED };
+enum outcome { PLANNED, STARTED, FINISHED, TIMED_OUT, CANCELLED, DRAINED };
 
 static const struct {
     const char *name, *text;
@@ -49,6 +49,11 @@ static const struct {
                    "Still running. Follow it with 'kula-ctl jobs --wait'.",
                    CTL_TIMED_OUT},
     [CANCELLED] = {"cancelled", "The change was cancelled.", CTL_CANCELLED},
+    [DRAINED] = {"drained",
+                 "The slots have moved, but a leaving node is down. It has no "
+                 "slots, and is still a member.\nIt leaves when it returns. If "
+                 "it is lost for good, use 'kula-ctl remove'.",
+                 CTL_TIMED_OUT},
 };
 
 struct change {
@@ -331,6 +336,22 @@ was_cancelled(const redisReply *plan, const redisReply *topology)
     return is_as_before && !is_as_planned;
 }
 
+/* Return true if a node that was to go is still leaving the idle ring. */
+static bool
+has_leaver(const redisReply *plan, const redisReply *topology)
+{
+    const redisReply *nodes = value_find(plan, "nodes");
+
+    for (size_t i = 0; i < value_count(nodes); i++) {
+        const redisReply *node = value_at(nodes, i);
+        const redisReply *now = value_node(topology, value_int(node, "number"));
+
+        if (value_bool(node, "is_removed") && value_is(now, "role", "leaving"))
+            return true;
+    }
+    return false;
+}
+
 static int
 await_transfers(struct change *change)
 {
@@ -340,7 +361,8 @@ await_transfers(struct change *change)
     change->outcome = progress_is_busy(&progress) ? TIMED_OUT
                       : was_cancelled(change->plan, progress.topology)
                           ? CANCELLED
-                          : FINISHED;
+                      : has_leaver(change->plan, progress.topology) ? DRAINED
+                                                                    : FINISHED;
     progress_deinit(&progress);
     return code;
 }

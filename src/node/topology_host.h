@@ -20,7 +20,7 @@ void topology_host_turn(struct worker *worker);
 /* Say what `replicas auto` has chosen and why, or recommend it for the layout.
  * The text may be empty. Needs the ring lock. */
 void topology_host_explain(const struct ring *ring, const struct layout *layout,
-                           char text[TOPOLOGY_TEXT_BYTES]);
+                           char text[COPIES_DIVISION_BYTES]);
 /* Add three pairs to KULA.STATUS. `ring` may be NULL. */
 void topology_host_status(struct ring *ring, struct reply *reply);
 /* N, and the copies that each slot should have now. The arguments may be NULL.

@@ -17,6 +17,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(bytes_equal(buf_bytes(&first), buf_bytes(&second)));
     ASSERT(strpbrk(task.node.host, "\"\\\n $") == NULL);
     ASSERT(strpbrk(task.node.name, "\"\\\n $") == NULL);
+    for (uint32_t i = 0; i < task.postponed.count; i++) {
+        ASSERT(strpbrk(task.postponed.nodes[i].host, "\"\\\n $") == NULL);
+        ASSERT(strpbrk(task.postponed.nodes[i].name, "\"\\\n $") == NULL);
+    }
     buf_deinit(&first);
     buf_deinit(&second);
     return 0;

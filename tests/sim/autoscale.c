@@ -401,6 +401,73 @@ CASE(autoscale, a_restarted_leader_does_not_repeat_the_scale_in_hook)
     cr_expect(world.releases == 1 && events_with("leftover machine") == 1);
 }
 
+/* Let the next node that is drained die meanwhile, and return it. */
+static struct scale_node *
+lose_next_leaver(void)
+{
+    struct scale_node *node;
+
+    while (world.change_left_s == 0 && world.view.now_ms < DAY_S * 1000)
+        run_second();
+    cr_assert(world.final_role == SCALE_REMOVED, "%s", world.events);
+    node = &world.nodes[__builtin_ctz(world.changing)];
+    node->is_up = false;
+    world.final_role = SCALE_DRAINED;
+    run(CHANGE_S + 1);
+    return node;
+}
+
+CASE(autoscale, dead_leavers_stall_nothing_and_are_released_once)
+{
+    struct scale_node *first, *second;
+
+    start(6, 0, 0);
+    world.view.config.min_nodes = 4;
+    first = lose_next_leaver();
+    second = lose_next_leaver();
+    world.view.config.min_nodes = 5;
+    run(HOUR_S);
+    cr_expect(owners() == 5 && world.launches == 1 && world.releases == 0, "%s",
+              world.events);
+    world.scalers[0] = (struct autoscale){.effects = world.scalers[0].effects};
+    second->role = SCALE_REMOVED;
+    run(HOUR_S);
+    cr_expect(world.releases == 1 && events_with("released node 5") == 1);
+    world.nodes[0].is_up = false;
+    first->role = SCALE_REMOVED;
+    run(HOUR_S);
+    cr_expect(world.releases == 2 && events_with("released node 6") == 1);
+    cr_expect(events_with("postponed") == 2 && !strchr(world.task, ';'));
+}
+
+CASE(autoscale, a_dead_leaver_that_stays_is_not_released)
+{
+    start(4, 0, 0);
+    lose_next_leaver()->role = SCALE_SPARE;
+    run(HOUR_S);
+    cr_expect(world.releases == 0 && !strchr(world.task, ';'));
+}
+
+CASE(autoscale, the_successor_of_a_dead_leaver_is_not_released)
+{
+    const struct scale_identity places[] = {{.name = "cache-4"},
+                                            {.host = "10.0.0.4", .port = 6379}};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(places); i++) {
+        start(4, 0, 0);
+        world.nodes[3].identity = places[i];
+        world.nodes[3].identity.number = 4;
+        lose_next_leaver()->role = SCALE_REMOVED;
+        world.view.config.min_nodes = 4;
+        (void)add_node(SCALE_OWNER);
+        world.nodes[4].identity = places[i];
+        world.nodes[4].identity.number = 5;
+        run(HOUR_S);
+        cr_expect(world.releases == 0 && events_with("leftover machine") == 1,
+                  "%s", world.events);
+    }
+}
+
 CASE(autoscale, failing_hooks_back_off)
 {
     start(3, 0, 900);

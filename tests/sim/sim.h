@@ -57,7 +57,8 @@ struct sim_ring {
     int64_t wan_delay_ms; /* between data centres, one way; jitter on top */
     const char *scope, *home; /* NULL: the default */
     bool only_home_votes;
-    bool frees_numbers; /* after every removal, and not only beyond 256 */
+    bool derives_weights; /* from the settings, as a server; else they are 1 */
+    bool frees_numbers;   /* after every removal, and not only beyond 256 */
 };
 
 /* Every node keeps a log. */

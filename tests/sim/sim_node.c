@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "bus/busy.h"
 #include "cluster/replication/host/state.h"
+#include "cluster/topology/weights.h"
 #include "coord/waits.h"
 #include "node/inside.h"
 #include "storage/store/compression/compression.h"
@@ -302,6 +303,17 @@ inside_node_init(struct sim *sim, uint32_t index)
     node->drift_ppm = either_way(&sim->rng, ring->drift_ppm);
 }
 
+static double
+weight_of(const struct sim_node *node)
+{
+    double set = settings_decimal(node->settings, SETTING_RING_WEIGHT);
+
+    if (set > 0) return set;
+    return weights_derive(
+        (uint64_t)settings_int(node->settings, SETTING_MAXMEMORY),
+        node->sim->config.workers);
+}
+
 /* The ring as this node's configuration and files have it. */
 static void
 ring_config(struct sim_node *node, struct node_ring *out)
@@ -326,7 +338,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     (void)snprintf(member->facts.rack, sizeof(member->facts.rack), "rack%u",
                    ring->racks != 0 ? node->index % ring->racks : node->index);
     (void)snprintf(member->facts.version, sizeof(member->facts.version), "1");
-    member->facts.weight = 1;
+    member->facts.weight = ring->derives_weights ? weight_of(node) : 1;
     member->facts.workers = sim->config.workers;
     member->vnodes = ring->vnodes;
     member->frees_at_once = ring->frees_numbers;

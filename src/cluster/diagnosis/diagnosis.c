@@ -283,7 +283,7 @@ recommend_spare(struct writer *writer, bool is_forced)
     const struct diagnosis_member *old, *spare;
 
     for (old = input->members; old < end; old++) {
-        if (!is_failed_owner(input, old)) continue;
+        if (!is_failed_owner(input, old) || old->slots == 0) continue;
         for (spare = input->members; spare < end; spare++) {
             if (!spare->is_spare || !spare->is_reachable ||
                 !share_copies(input, old, spare))
@@ -741,6 +741,48 @@ is_bottleneck(const struct diagnosis_input *input,
     return false;
 }
 
+/* Return the newest owner of the rack that has the most owners. */
+static uint32_t
+find_surplus(const struct diagnosis_input *input)
+{
+    const struct diagnosis_member *end = input->members + input->member_count;
+    uint64_t best = 0;
+
+    for (const struct diagnosis_member *one = input->members; one < end;
+         one++) {
+        uint64_t owners = 0;
+
+        if (one->slots == 0) continue;
+        for (const struct diagnosis_member *other = input->members; other < end;
+             other++)
+            owners += other->slots > 0 && is_same_rack(one, other);
+        best = max_u64(best, owners << 32 | one->number);
+    }
+    return (uint32_t)best;
+}
+
+static void
+recommend_promotion(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *spare, *lone;
+
+    for (spare = input->members; spare < end; spare++) {
+        if (!spare->is_spare || spare->slots > 0 || !spare->is_reachable)
+            continue;
+        for (lone = input->members; lone < end; lone++) {
+            if (!is_same_rack(spare, lone) || !is_bottleneck(input, lone))
+                continue;
+            buf_must_printf(&writer->text,
+                            " Rack %s already has a spare:", spare->rack);
+            buf_must_printf(&writer->command, "kula-ctl promote");
+            writer_add_argument(writer, spare);
+            return;
+        }
+    }
+}
+
 void
 diagnosis_check_racks(const struct diagnosis_input *input,
                       const struct diagnosis_sink *sink)
@@ -764,6 +806,12 @@ diagnosis_check_racks(const struct diagnosis_input *input,
         writer_say(&writer, input->members[i].rack);
     }
     writer_say(&writer, ".");
+    if (input->lacks_one_node)
+        buf_must_printf(&writer.text,
+                        " One more node there restores a copy on every node. "
+                        "Or undo the division with 'kula-ctl retire %u'.",
+                        find_surplus(input));
+    recommend_promotion(&writer);
     writer_emit(&writer, FINDING_RACKS_UNEVEN, 0,
                 ring_map_slot_count(input->map));
 }

@@ -42,6 +42,7 @@ struct diagnosis_input {
     uint32_t rule_count;
     bool is_conditional_auto; /* conditional-writes */
     bool will_recover;        /* by itself; see topology/recovery.h */
+    bool lacks_one_node;      /* see copies_lack_one_node() */
     enum refusal refusal;     /* of this node */
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;
@@ -51,8 +52,8 @@ struct diagnosis_input {
 /* Report every finding, the most urgent first. A sound ring has none. */
 void diagnosis_run(const struct diagnosis_input *input,
                    const struct diagnosis_sink *sink);
-/* Report only the warning about racks. Uses `map` for its number of slots, and
- * `members`. */
+/* Report only the warning about racks. Uses `map` for its number of slots,
+ * `members` and `lacks_one_node`. */
 void diagnosis_check_racks(const struct diagnosis_input *input,
                            const struct diagnosis_sink *sink);
 /* A word for JSON, such as "conditional-writes". */

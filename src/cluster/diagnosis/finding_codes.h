@@ -103,6 +103,7 @@
     X(EVICTION_RULE_OVERRIDDEN, "eviction-rule-overridden", "note")            \
     X(REPLICAS_UNAPPLIED, "replicas-unapplied", "note")                        \
     X(WEIGHT_UNAPPLIED, "weight-unapplied", "note")                            \
+    X(WEIGHT_UNEVEN, "weight-uneven", "note")                                  \
     X(VNODES_UNAPPLIED, "vnodes-unapplied", "note")                            \
     X(ROLE_UNAPPLIED, "role-unapplied", "note")                                \
     X(FILES_LACK_VALUES, "files-lack-values", "note")                          \

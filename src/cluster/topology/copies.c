@@ -239,7 +239,8 @@ judge_memory(const struct survey *survey, const struct copies_load *load)
         if (survey->data_bytes * 100 > (double)gauges[GAUGE_ROOM] * percent)
             return COPIES_MEMORY;
     }
-    if (survey->was_full && !survey->is_keeping) return COPIES_WAS_FULL;
+    if (survey->was_full && !survey->is_keeping && !load->forgets_evictions)
+        return COPIES_WAS_FULL;
     /* The change would wait for it. */
     return has_absent && survey->is_spreading ? COPIES_ABSENT
                                               : COPIES_EVERYWHERE;
@@ -313,6 +314,20 @@ add_unknown(struct survey *survey)
             like = survey->nodes[i];
     }
     survey->nodes[survey->count++] = like;
+}
+
+bool
+copies_lack_one_node(const struct members *members, const struct layout *layout,
+                     const struct copies_load *load)
+{
+    struct survey survey;
+
+    if (layout == NULL || !layout->replicas.is_auto) return false;
+    survey = take_survey(members, layout);
+    if (survey.count >= RING_OWNERS_MAX || judge_shape(&survey) != COPIES_RACKS)
+        return false;
+    add_unknown(&survey);
+    return judge(&survey, load) == COPIES_EVERYWHERE;
 }
 
 uint32_t

@@ -50,7 +50,8 @@ struct copies_load {
     bool is_crowded;      /* some node has said so; see crowding.h */
     bool needs_three;     /* the ring or a prefix pairs a quorum of 3 with 1 */
     bool needs_majority;  /* sloppy-quorum majority */
-    uint8_t losses;       /* enum copies_loss */
+    bool forgets_evictions; /* an operator asks for a new choice */
+    uint8_t losses;         /* enum copies_loss */
 };
 
 /* Take in the members' gauges. Call once a second. */
@@ -66,6 +67,11 @@ struct copies_choice copies_choose(const struct members *members,
  * keep a copy on every node. */
 uint32_t copies_by_size(const struct members *members,
                         const struct copies_load *load);
+/* Return true if uneven racks divide the layout, and one more node in the
+ * smallest rack would restore a copy on every node. */
+bool copies_lack_one_node(const struct members *members,
+                          const struct layout *layout,
+                          const struct copies_load *load);
 /* Return true if the layout fixes three copies, and `auto` would serve the
  * present traffic clearly better. */
 bool copies_would_help(const struct members *members,

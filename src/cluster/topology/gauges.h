@@ -25,14 +25,28 @@ enum {
     FLAG_OUT_HOOK = 4,
     FLAG_IN_HOOK = 8,
     FLAG_NO_EVICTION = 16,
-    FLAG_OVERFULL = 32, /* store_is_overfull() */
-    FLAG_HAS_EVICTED = 64,
+    FLAG_OVERFULL = 32,       /* store_is_overfull() */
+    FLAG_HAS_EVICTED = 64,    /* lately: load_meter.c */
     FLAG_WANTS_ONE_LOG = 128, /* its settings make a divided ring slow */
     FLAG_LOG_REFUSES = 256,   /* writes; from level 11 */
     FLAG_HOLDS_LIMIT = 512,   /* its files' limit is held back: low_limit.h */
 };
 
-/* A node's limits in MiB, above its flags. Release 0.5 sends zeros. */
+/* Bits 10 to 15 of the flags hold the weight that the node would derive now, in
+ * quarters (weights.h). They are 0 with ring-weight, and in release 0.9. */
+static inline uint64_t
+gauges_pack_size(double weight)
+{
+    return min_u64((uint64_t)(weight * 4), 63) << 10;
+}
+
+static inline double
+gauges_unpack_size(const uint64_t *gauges)
+{
+    return (double)(gauges[GAUGE_FLAGS] >> 10 & 63) / 4;
+}
+
+/* A node's limits in MiB, above those. Release 0.5 sends zeros. */
 struct gauge_limits {
     uint32_t memory; /* GAUGE_UNLIMITED without maxmemory */
     uint32_t disk;   /* 0 without a disk tier */

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "cluster/member/layout.h"
 #include "cluster/topology/gauges.h"
+#include "cluster/topology/plan.h"
 #include "cluster/topology/topology.h"
 #include "node/links/bus.h"
 #include "node/reports/findings.h"
@@ -190,6 +191,18 @@ put_weight(struct reply *reply, const char *name, const struct layout *layout,
                 member != NULL ? member->target.weight : view->facts->weight);
 }
 
+/* A member that is down stays, even if an earlier change has drained it. */
+static bool
+is_removed_by(const struct members *members, const struct layout *plan,
+              uint32_t number)
+{
+    const struct layout_member *member = layout_find(plan, number);
+
+    if (member == NULL) return layout_is_removed(plan, number);
+    return member->is_leaving &&
+           (member->is_active || plan_is_up(members, number));
+}
+
 /* `plan` is NULL for STATUS. */
 static void
 put_nodes(struct reply *reply, const struct ring *ring,
@@ -212,13 +225,10 @@ put_nodes(struct reply *reply, const struct ring *ring,
         reply_bulk_str(reply, "address");
         reply_bulkf(reply, "%s:%u", view.facts->host, view.facts->port);
         if (plan != NULL) {
-            const struct layout_member *member = layout_find(plan, number);
-
             control_put_int(reply, "slots_before", movement->now[number]);
             control_put_int(reply, "slots_after", movement->target[number]);
             control_put_int(reply, "is_removed",
-                            member != NULL ? member->is_leaving
-                                           : layout_is_removed(plan, number));
+                            is_removed_by(ring_members(ring), plan, number));
             put_weight(reply, "weight_before",
                        members_layout(ring_members(ring)), &view);
             put_weight(reply, "weight_after", plan, &view);
@@ -286,7 +296,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
     uint32_t count = (uint32_t)loses_locks + needs_more, owners = 0;
-    char advice[SCALE_ADVICE_BYTES], copies[TOPOLOGY_TEXT_BYTES] = "";
+    char advice[SCALE_ADVICE_BYTES], copies[COPIES_DIVISION_BYTES] = "";
     size_t place;
 
     reply_bulk_str(reply, "warnings");

@@ -5,6 +5,7 @@
 #include "node/reports/moved_node.h"
 #include "node/reports/outdated_log.h"
 #include "node/reports/skipped_release.h"
+#include "node/reports/uneven_weight.h"
 #include "node/services/settings/access.h"
 
 void
@@ -15,5 +16,6 @@ checks_run(struct worker *worker, const struct diagnosis_sink *sink)
     moved_node_check(worker, sink);
     majority_check(worker, sink);
     skipped_release_check(worker, sink);
+    uneven_weight_check(worker, sink);
     outdated_log_tick(worker);
 }

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "cluster/member/catalog.h"
+#include "cluster/topology/weights.h"
 #include "node/reports/mistakes.h"
 #include "system/os/disk/log_disk.h"
 #include "system/os/disk/small_file.h"
@@ -33,7 +34,6 @@ enum {
     PORT_MAX = 65535,
     CEILING_BYTES = 8,
     STOPPED_BYTES_MAX = 8 << 20,
-    WEIGHT_STEPS_MAX = 64, /* quarters */
 };
 
 static const char *const file_names[] = {
@@ -178,14 +178,6 @@ take_password(struct link_ring *link, const struct settings *settings)
 
 /* ---- what the node says of itself ---- */
 
-double
-ring_setup_weight(uint64_t memory_bytes, uint32_t worker_count)
-{
-    uint64_t quarters = min_u64(memory_bytes >> 30, worker_count * UINT64_C(2));
-
-    return (double)max_u64(min_u64(quarters, WEIGHT_STEPS_MAX), 1) / 4;
-}
-
 static double
 weight(const struct settings *settings)
 {
@@ -193,9 +185,8 @@ weight(const struct settings *settings)
     double set = settings_decimal(settings, SETTING_RING_WEIGHT);
 
     if (set > 0) return set;
-    return ring_setup_weight(
-        memory != 0 ? memory : process_memory_limit(),
-        (uint32_t)settings_int(settings, SETTING_IO_THREADS));
+    return weights_derive(memory != 0 ? memory : process_memory_limit(),
+                          (uint32_t)settings_int(settings, SETTING_IO_THREADS));
 }
 
 /* An address without a listener is no error, because NAT may forward it. */

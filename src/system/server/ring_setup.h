@@ -50,9 +50,6 @@ const char *ring_setup_file_name(enum node_file file);
 /* node_effects.save; any thread. */
 bool ring_setup_save(struct ring_setup *setup, enum node_file file,
                      struct bytes bytes);
-/* ring-weight when nobody has set it: the scarcer of memory (1 for 4 GiB) and
- * workers (1 for 2), in quarters, from 0.25 to 16. */
-double ring_setup_weight(uint64_t memory_bytes, uint32_t worker_count);
 
 struct tls_setup;
 

@@ -656,7 +656,9 @@ CASE(copies, a_ninth_node_is_replaced_before_the_ring_spreads)
     sim_free(sim);
 }
 
-CASE(copies, resetting_the_statistics_keeps_a_full_cache_divided)
+/* Return six nodes that are divided, and of which one has evicted a key. */
+static struct sim *
+full_cache(void)
 {
     struct sim *sim = auto_ring(6, 3, 6);
 
@@ -664,10 +666,75 @@ CASE(copies, resetting_the_statistics_keeps_a_full_cache_divided)
     await_copies(sim, 6, 3);
     store_count_drops(sim_store(sim, 1), 0, 1);
     (void)sim_run_for(sim, 2000);
+    return sim;
+}
+
+static void
+flush_and_stay_divided(struct sim *sim)
+{
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
-    SAYS(sim, 1, "CONFIG RESETSTAT", "+OK\r\n");
     (void)sim_run_for(sim, 5000);
-    explains(sim, "the cache has been full");
+    explains(sim, "has been full; if that is over, run 'kula-ctl replicas");
+}
+
+static bool
+reports_evictions(struct sim *sim)
+{
+    struct member_view view;
+
+    (void)sim_run_for(sim, 3000);
+    cr_assert(members_by_number(
+        sim_members(sim, 1), members_self_number(sim_members(sim, 1)), &view));
+    return view.extras->gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED;
+}
+
+CASE(copies, only_an_operator_soon_spreads_a_cache_that_was_full)
+{
+    struct sim *sim = full_cache();
+
+    SAYS(sim, 1, "CONFIG RESETSTAT", "+OK\r\n");
+    flush_and_stay_divided(sim);
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    await_copies(sim, 6, 6);
+    cr_assert(!reports_evictions(sim));
+    sim_free(sim);
+}
+
+CASE(copies, a_cache_that_stays_full_stays_divided)
+{
+    struct sim *sim = full_cache();
+
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    cr_assert(!reports_evictions(sim));
+    cr_assert(layout_of(sim)->replicas.count == 3);
+    explains(sim, "too little memory");
+    store_count_drops(sim_store(sim, 1), 0, 1);
+    flush_and_stay_divided(sim);
+    sim_free(sim);
+}
+
+CASE(copies, more_memory_spreads_a_cache_that_was_full)
+{
+    struct sim *sim = full_cache();
+
+    sim_set_setting(sim, SETTING_MAXMEMORY, "16mb");
+    await_copies(sim, 6, 6);
+    sim_free(sim);
+}
+
+CASE(copies, a_day_with_little_data_spreads_a_cache_that_was_full)
+{
+    const int64_t hour_ms = 3600 * 1000;
+    struct sim *sim = full_cache();
+
+    sim_skip(sim, 25 * hour_ms);
+    cr_assert(reports_evictions(sim));
+    becomes_quiet(sim, 6, QUIET_MS);
+    flush_and_stay_divided(sim);
+    sim_skip(sim, 23 * hour_ms);
+    cr_assert(reports_evictions(sim));
+    sim_skip(sim, hour_ms);
+    await_copies(sim, 6, 6);
     sim_free(sim);
 }
 

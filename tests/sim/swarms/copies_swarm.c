@@ -15,6 +15,7 @@
 #include "support/plain.h"
 #include "support/scaled.h"
 
+#include <math.h>
 #include <signal.h>
 
 enum {
@@ -45,10 +46,11 @@ struct run {
     struct lease_clients clients;
     uint32_t members; /* a bit for each node */
     bool has_formed, is_loaded, is_noisy;
+    bool is_large;   /* all nodes have room for all values */
     bool is_hurried; /* an operator asks for more copies before they are due */
     uint32_t unanswered; /* writes of the loader */
     uint32_t owners;     /* of slot 0, at the last look */
-    uint32_t divisions, spreads, refills;
+    uint32_t divisions, spreads, refills, resizes, outlasted;
 };
 
 static uint64_t running;
@@ -100,7 +102,7 @@ expected_copies(const struct run *run)
         racks += (*own)++ == 0;
         if (*own > most) most = *own;
     }
-    if (run->is_loaded || count > 8) return 3;
+    if ((run->is_loaded && !run->is_large) || count > 8) return 3;
     return 2 * most < count || (racks < 3 && 3 * most >= 2 * count) ? count : 3;
 }
 
@@ -178,6 +180,18 @@ await_choice(struct run *run)
 }
 
 static void
+check_weights(struct run *run)
+{
+    const struct layout *layout = layout_of(run);
+
+    for (uint32_t i = 0; i < layout->count; i++) {
+        if (islessgreater(layout->members[i].target.weight, 0.25))
+            ordered_fail(&run->world, "member %u has another weight",
+                         layout->members[i].number);
+    }
+}
+
+static void
 expect(struct run *run, const char *line, const char *expected)
 {
     const char *reply = sim_call_on(run->world.sim, 0, LOADER, line);
@@ -230,18 +244,32 @@ change_data(struct run *run)
         expect(run, "FLUSHDB", "+OK\r\n");
 }
 
+/* A new node then derives another weight than the members did. They have a
+ * second or two to gossip their size. */
+static void
+resize(struct run *run)
+{
+    run->is_large = !run->is_large;
+    sim_set_setting(run->world.sim, SETTING_MAXMEMORY,
+                    run->is_large ? "2gb" : "1mb");
+    (void)sim_run_for(run->world.sim, 2000);
+    run->resizes++;
+}
+
 static void
 add_member(struct run *run)
 {
     uint32_t node = pick(run, ~run->members);
 
+    if (!run->is_loaded && roll(run, 3) > 0) resize(run);
     run->world.disturbed |= 1U << node;
     run->members |= 1U << node;
     sim_wipe(run->world.sim, node);
     sim_start(run->world.sim, node);
 }
 
-static void
+/* Return the node. */
+static uint32_t
 remove_member(struct run *run, bool is_dead)
 {
     struct ordered_world *world = &run->world;
@@ -258,11 +286,14 @@ remove_member(struct run *run, bool is_dead)
                    run->is_loaded ? "FORCE " : "", is_dead ? "REMOVE" : "LEAVE",
                    number);
     for (uint32_t i = 0; i < 200; i++) {
-        if (ordered_is_dismissed(world, 0, number)) return;
         reply = sim_call(world->sim, 0, line);
-        (void)sim_run_for(world->sim, 200);
+        for (uint32_t ms = 0; ms < 200; ms += 5) {
+            if (ordered_is_dismissed(world, 0, number)) return node;
+            (void)sim_run_for(world->sim, 5);
+        }
     }
     ordered_fail(world, "%s got '%.100s'", line, reply);
+    return node;
 }
 
 /* ---- Events ---- */
@@ -294,6 +325,40 @@ disturb(struct run *run, enum fault fault)
     }
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
+}
+
+/* A node dies or is cut off while it leaves. The change must end without it,
+ * and it must leave when it returns. That is the event's one failure. */
+static void
+lose_leaver(struct run *run)
+{
+    struct ordered_world *world = &run->world;
+    struct sim *sim = world->sim;
+    uint32_t node = remove_member(run, false);
+    int64_t until_ms = sim_now_ms(sim) + HANG_MS;
+    uint32_t number;
+
+    run->clients.is_resting = false;
+    (void)sim_run_for(sim, roll(run, 300));
+    if (!sim_is_up(sim, node)) return;
+    number = ordered_number(world, node);
+    if (roll(run, 2))
+        sim_crash(sim, node, roll(run, 2));
+    else
+        sim_partition(sim, 1U << node,
+                      ((1U << world->nodes) - 1) & ~(1U << node));
+    (void)sim_run_for(sim, 1000);
+    run->clients.is_resting = true;
+    while (layout_of(run)->current != NULL && sim_now_ms(sim) < until_ms)
+        (void)sim_run_for(sim, STEP_MS);
+    if (layout_of(run)->current != NULL)
+        ordered_fail(world, "the change waits for node %u", node);
+    run->outlasted += !layout_is_removed(layout_of(run), number);
+    sim_heal(sim);
+    if (!sim_is_up(sim, node)) sim_start(sim, node);
+    while (sim_is_up(sim, node) && sim_now_ms(sim) < until_ms)
+        (void)sim_run_for(sim, STEP_MS);
+    if (sim_is_up(sim, node)) ordered_fail(world, "node %u stays", node);
 }
 
 /* For longer than a command waits for a quorum. It needs all three racks. */
@@ -356,7 +421,7 @@ run_event(struct run *run)
 {
     struct ordered_world *world = &run->world;
     uint32_t count = (uint32_t)__builtin_popcount(run->members);
-    uint32_t cause = roll(run, 8);
+    uint32_t cause = roll(run, 9);
     enum fault fault = roll(run, FAULTS);
     int64_t until_ms = sim_now_ms(world->sim) + HANG_MS;
     char keys[16];
@@ -364,9 +429,13 @@ run_event(struct run *run)
     if (cause < 2 && count < world->nodes) {
         add_member(run);
     } else if (cause < 4 && count > 4) {
-        remove_member(run, cause == 3);
+        (void)remove_member(run, cause == 3);
         if (cause == 3) fault = NONE; /* that is the one failure */
-    } else if (cause >= 6 && run->owners > 3) {
+    } else if (cause == 8 && count > 4) {
+        lose_leaver(run);
+        fault = NONE;
+        until_ms = 0;
+    } else if (cause >= 6 && run->owners > 3 && !run->is_large) {
         divide_during_refill(run);
         fault = NONE;
         until_ms = 0;
@@ -387,6 +456,7 @@ run_event(struct run *run)
     run->clients.is_resting = true;
     hear_loader(run);
     await_choice(run);
+    check_weights(run);
     world->disturbed = 0;
     (void)snprintf(keys, sizeof(keys), ":%d\r\n",
                    run->is_loaded ? ALL_VALUES : 0);
@@ -405,6 +475,7 @@ run_seed(struct run *run, uint64_t seed)
     world->nodes = started + 1;
     world->ring = (struct sim_ring){.replicas = 3,
                                     .is_auto = true,
+                                    .derives_weights = true,
                                     .read_quorum = quorum,
                                     .write_quorum = quorum,
                                     .is_strict = quorum != 0,
@@ -436,6 +507,7 @@ main(int argc, char **argv)
     uint64_t end =
         first + plain_option(argc, argv, "--count", SCALED(DEFAULT_SEEDS, 1));
     unsigned long long replies = 0, divisions = 0, spreads = 0, refills = 0;
+    unsigned long long resizes = 0, outlasted = 0;
     struct plain tally = {0};
 
     (void)signal(SIGABRT, on_abort);
@@ -451,9 +523,12 @@ main(int argc, char **argv)
         divisions += run.divisions;
         spreads += run.spreads;
         refills += run.refills;
+        resizes += run.resizes;
+        outlasted += run.outlasted;
     }
     printf("%llu requests; %llu changes to all copies, and %llu to three, %llu "
-           "of them during a refill\n",
-           replies, spreads, divisions, refills);
+           "of them during a refill; %llu resizes; %llu leavers were down at "
+           "the end of a change\n",
+           replies, spreads, divisions, refills, resizes, outlasted);
     return plain_end(&tally);
 }

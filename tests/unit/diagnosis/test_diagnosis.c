@@ -290,6 +290,22 @@ CASE(diagnosis, warns_only_of_racks_that_limit_the_ring)
     expect(&bed, "Add a node to each of the racks a and b.");
 }
 
+CASE(diagnosis, names_the_ways_out_of_uneven_racks)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abac-");
+    bed.members[4].dc = 0;
+    cr_assert(strstr(diagnose(&bed), "kula-ctl") == NULL, "%s", bed.report);
+    bed.input.lacks_one_node = true;
+    expect(&bed, "One more node there restores a copy on every node. Or undo "
+                 "the division with 'kula-ctl retire 3'.\n");
+    bed.members[4].rack[0] = 'a';
+    expect(&bed, "retire 3'.\n");
+    bed.members[4].rack[0] = 'c';
+    expect(&bed, "Rack c already has a spare: kula-ctl promote c4\n");
+}
+
 CASE(diagnosis, names_the_limit_of_a_full_node)
 {
     struct bed bed;

@@ -1,8 +1,8 @@
-#include "system/server/ring_setup.h"
 #include "system/server/seeds.h"
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "cluster/topology/weights.h"
 #include "support/case.h"
 
 #include <string.h>
@@ -72,9 +72,9 @@ CASE(seeds, a_weight_is_that_of_the_scarcer_resource)
 {
     const uint64_t gib = UINT64_C(1) << 30;
 
-    cr_expect(ring_setup_weight(4 * gib, 2) == 1.0);
-    cr_expect(ring_setup_weight(64 * gib, 2) == 1.0);
-    cr_expect(ring_setup_weight(2 * gib, 16) == 0.5);
-    cr_expect(ring_setup_weight(gib / 10, 8) == 0.25);
-    cr_expect(ring_setup_weight(1024 * gib, 64) == 16.0);
+    cr_expect(weights_derive(4 * gib, 2) == 1.0);
+    cr_expect(weights_derive(64 * gib, 2) == 1.0);
+    cr_expect(weights_derive(2 * gib, 16) == 0.5);
+    cr_expect(weights_derive(gib / 10, 8) == 0.25);
+    cr_expect(weights_derive(1024 * gib, 64) == 16.0);
 }

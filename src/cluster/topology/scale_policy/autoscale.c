@@ -3,6 +3,8 @@
  *   NONE --high, no spare: scale-out hook--> LAUNCH --joined or failed--> NONE
  *   NONE --low: retire or leave--> DRAIN --spare again, or cancelled--> NONE
  *                                  DRAIN --removed: scale-in hook--> NONE
+ *                                  DRAIN --down: postpone its release--> NONE
+ *   NONE --a postponed node is removed--> DRAIN
  *
  * The scale-in hook runs only for a node that the ring has removed, so it never
  * stops a machine that still owns data. The leader claims the hook in the task
@@ -111,10 +113,21 @@ save_task(struct autoscale *scaler, const struct scale_task *task)
     buf_deinit(&text);
 }
 
+/* Return a task that has only what outlasts the present one. */
+static struct scale_task
+next_task(const struct autoscale *scaler, enum scale_task_kind kind)
+{
+    return (struct scale_task){.kind = kind,
+                               .trial = scaler->task.trial,
+                               .postponed = scaler->task.postponed};
+}
+
 static void
 finish_task(struct autoscale *scaler)
 {
-    save_task(scaler, &(struct scale_task){.trial = scaler->task.trial});
+    struct scale_task task = next_task(scaler, SCALE_TASK_NONE);
+
+    save_task(scaler, &task);
 }
 
 static void
@@ -128,7 +141,7 @@ fail_task(struct autoscale *scaler)
     if (task.kind == SCALE_TASK_LAUNCH) {
         task.kind = SCALE_TASK_NONE;
     } else if (task.failures >= STOP_ATTEMPTS) {
-        task = (struct scale_task){.trial = task.trial};
+        task = next_task(scaler, SCALE_TASK_NONE);
     }
     save_task(scaler, &task);
 }
@@ -202,6 +215,33 @@ claim_release(struct autoscale *scaler, const struct scale_view *view)
     save_task(scaler, &task);
 }
 
+/* A new node may have taken the name or address of one that was down. The hook
+ * would then stop that node. Return true if the task ends for that reason. */
+static bool
+spare_successor(struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_identity *old = &scaler->task.node;
+
+    for (uint32_t i = 0; i < view->node_count; i++) {
+        const struct scale_identity *new = &view->nodes[i].identity;
+        bool has_name = old->name[0] != '\0' && !strcmp(new->name, old->name);
+        bool has_address = old->host[0] != '\0' && new->port == old->port &&
+                           !strcmp(new->host, old->host);
+
+        if (view->nodes[i].role == SCALE_REMOVED ||
+            new->number == old->number || !(has_name || has_address))
+            continue;
+        set_state(scaler,
+                  "node %u has the name or address of node %u, so "
+                  "scale-in-command does not run; check for a leftover machine",
+                  new->number, old->number);
+        report(scaler, "failed");
+        finish_task(scaler);
+        return true;
+    }
+    return false;
+}
+
 /* A claim has reached a majority, and won against any rival, once its owner has
  * heard a majority for longer than it takes to notice a partition. */
 static void
@@ -218,6 +258,7 @@ follow_release(struct autoscale *scaler, const struct scale_view *view)
         return;
     if (task->runner == view->self && scaler->has_claimed) {
         scaler->has_claimed = false;
+        if (spare_successor(scaler, view)) return;
         run_hook(scaler, view, SCALE_IN, "the node was drained and removed");
     } else if (is_leader(scaler, view) &&
                waited_ms >
@@ -230,6 +271,47 @@ follow_release(struct autoscale *scaler, const struct scale_view *view)
         report(scaler, "failed");
         finish_task(scaler);
     }
+}
+
+static void
+postpone_release(struct autoscale *scaler)
+{
+    struct scale_task task = next_task(scaler, SCALE_TASK_NONE);
+
+    if (task.postponed.count == SCALE_POSTPONED_MAX) return;
+    task.postponed.nodes[task.postponed.count++] = scaler->task.node;
+    set_state(scaler,
+              "node %u was down when its drain ended; scale-in-command runs "
+              "once it has left or is removed",
+              scaler->task.node.number);
+    report(scaler, "postponed");
+    save_task(scaler, &task);
+}
+
+/* Return true if a postponed node has become the task. follow_drain() then
+ * releases it, unless it has stayed in the ring. A leader that has just been
+ * cut off or stalled may have an outdated list. */
+static bool
+resume_release(struct autoscale *scaler, const struct scale_view *view)
+{
+    struct scale_task task = next_task(scaler, SCALE_TASK_DRAIN);
+    struct scale_postponed *postponed = &task.postponed;
+
+    if (!is_leader(scaler, view) || view->is_changing ||
+        view->now_ms - scaler->policy.unstable_ms <=
+            2 * view->config.node_timeout_ms)
+        return false;
+    for (uint32_t i = 0; i < postponed->count; i++) {
+        const struct scale_node *node =
+            scale_policy_node(view, postponed->nodes[i].number);
+
+        if (node != NULL && node->role == SCALE_DRAINED) continue;
+        task.node = postponed->nodes[i];
+        postponed->nodes[i] = postponed->nodes[--postponed->count];
+        save_task(scaler, &task);
+        return true;
+    }
+    return false;
 }
 
 static void
@@ -252,6 +334,8 @@ follow_drain(struct autoscale *scaler, const struct scale_view *view)
             (void)scaler->effects.propose(
                 scaler->effects.self, AUTOSCALE_CANCEL, &number, 1,
                 "the remaining nodes are almost full");
+    } else if (role == SCALE_DRAINED) {
+        postpone_release(scaler);
     } else if (role != SCALE_REMOVED) {
         if (role == SCALE_SPARE || waited_ms > AGREEMENT_MS)
             finish_task(scaler);
@@ -308,11 +392,9 @@ propose(struct autoscale *scaler, const struct scale_view *view,
     scaler->policy.changed_ms = view->now_ms;
     report(scaler, change == AUTOSCALE_PROMOTE ? "scale-out" : "scale-in");
     if (change != AUTOSCALE_PROMOTE) {
-        struct scale_task task = {
-            .kind = SCALE_TASK_DRAIN,
-            .node = scale_policy_node(view, numbers[0])->identity,
-            .trial = scaler->task.trial};
+        struct scale_task task = next_task(scaler, SCALE_TASK_DRAIN);
 
+        task.node = scale_policy_node(view, numbers[0])->identity;
         save_task(scaler, &task);
     }
     return true;
@@ -329,7 +411,8 @@ add_nodes(struct autoscale *scaler, const struct scale_view *view,
     struct scale_task task = {.kind = SCALE_TASK_LAUNCH,
                               .failures = scaler->task.failures,
                               .node.number = policy->newest,
-                              .trial = scaler->task.trial};
+                              .trial = scaler->task.trial,
+                              .postponed = scaler->task.postponed};
     uint64_t backoff_ms = max_u64((uint64_t)view->config.cooldown_ms, RETRY_MS)
                           << min_u64(task.failures, DOUBLINGS_MAX);
     int64_t left_ms =
@@ -363,7 +446,8 @@ drain_nodes(struct autoscale *scaler, const struct scale_view *view,
     uint32_t spares[SCALE_STEP_MAX];
     uint32_t count = scale_policy_spares(view, SCALE_OWNER, most, spares);
 
-    if (scaler->policy.is_healthy)
+    if (scaler->policy.is_healthy &&
+        scaler->task.postponed.count < SCALE_POSTPONED_MAX)
         node = scale_policy_surplus(view, scaler->policy.leader,
                                     scaler->task.trial.phase == TRIAL_UNDOING,
                                     &refusal);
@@ -632,7 +716,7 @@ autoscale_step(struct autoscale *scaler, const struct scale_view *view,
         follow_release(scaler, view);
     } else if (shared.kind == SCALE_TASK_DRAIN) {
         follow_drain(scaler, view);
-    } else if (!follow_trial(scaler, view)) {
+    } else if (!resume_release(scaler, view) && !follow_trial(scaler, view)) {
         decide(scaler, view);
     }
 }

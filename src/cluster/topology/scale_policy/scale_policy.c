@@ -82,10 +82,8 @@ count_members(struct scale_policy *policy, const struct scale_view *view)
         if (node->role == SCALE_REMOVED) continue;
         members++;
         up += node->is_up;
-        if (node->role == SCALE_SPARE) {
-            policy->spares += node->is_up;
-            continue;
-        }
+        if (node->role == SCALE_SPARE) policy->spares += node->is_up;
+        if (node->role != SCALE_OWNER) continue;
         policy->owners++;
         if (!node->is_up || !node->is_synced) policy->is_healthy = false;
         if (node->is_up && (leader == NULL || is_better_leader(node, leader)))

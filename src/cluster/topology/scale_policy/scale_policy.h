@@ -14,7 +14,12 @@ enum scale_signal { SCALE_CPU, SCALE_OPS, SCALE_MEMORY, SCALE_SIGNALS };
 
 enum scale_direction { SCALE_HOLD, SCALE_OUT, SCALE_IN };
 
-enum scale_role { SCALE_OWNER, SCALE_SPARE, SCALE_REMOVED };
+enum scale_role {
+    SCALE_OWNER,
+    SCALE_SPARE,
+    SCALE_DRAINED, /* it has no slots, and is still to leave */
+    SCALE_REMOVED
+};
 
 enum { SCALE_STEP_MAX = 16 /* nodes */, SCALE_MIX_WHOLE = 63 };
 

@@ -18,18 +18,28 @@ put_name(struct buf *out, const char *name)
         buf_must_add(out, strchr(allowed, *name) != NULL ? name : "_", 1);
 }
 
+static void
+put_identity(struct buf *out, const struct scale_identity *node)
+{
+    buf_must_printf(out, "%u,%u,%u,", node->number, node->port, node->bus_port);
+    put_name(out, node->host);
+    buf_must_add(out, ",", 1);
+    put_name(out, node->name);
+}
+
 void
 scale_task_print(const struct scale_task *task, struct buf *out)
 {
-    buf_must_printf(out, "%d,%u,%u,%u,%u,%u,", (int)task->kind, task->failures,
-                    task->runner, task->node.number, task->node.port,
-                    task->node.bus_port);
-    put_name(out, task->node.host);
-    buf_must_add(out, ",", 1);
-    put_name(out, task->node.name);
+    buf_must_printf(out, "%d,%u,%u,", (int)task->kind, task->failures,
+                    task->runner);
+    put_identity(out, &task->node);
     if (task->trial.phase != TRIAL_NONE)
         buf_must_printf(out, ",%d,%u,%u,%u", (int)task->trial.phase,
                         task->trial.from, task->trial.to, task->trial.cost);
+    for (uint32_t i = 0; i < task->postponed.count; i++) {
+        buf_must_add(out, ";", 1);
+        put_identity(out, &task->postponed.nodes[i]);
+    }
 }
 
 /* Consume one field and its comma. */
@@ -70,6 +80,32 @@ take_number(struct bytes *text, uint32_t *out)
     return take_up_to(text, UINT16_MAX, out);
 }
 
+static bool
+take_identity(struct bytes *text, struct scale_identity *node)
+{
+    return take_up_to(text, UINT32_MAX, &node->number) &&
+           take_number(text, &node->port) &&
+           take_number(text, &node->bus_port) &&
+           take_text(text, node->host, sizeof(node->host)) &&
+           take_text(text, node->name, sizeof(node->name));
+}
+
+/* Consume the text up to a semicolon, and return it. */
+static struct bytes
+take_part(struct bytes *text)
+{
+    struct bytes part = bytes_of(text->data, 0);
+
+    while (text->size > 0) {
+        char next = text->data[0];
+
+        *text = bytes_of(text->data + 1, text->size - 1);
+        if (next == ';') break;
+        part.size++;
+    }
+    return part;
+}
+
 static struct scale_trial
 parse_trial(struct bytes text)
 {
@@ -89,20 +125,21 @@ struct scale_task
 scale_task_parse(struct bytes text)
 {
     struct scale_task task = {0};
-    struct scale_identity *node = &task.node;
+    struct scale_postponed *postponed = &task.postponed;
+    struct bytes part = take_part(&text);
     uint32_t kind;
 
-    if (!take_number(&text, &kind) || kind > SCALE_TASK_DRAIN ||
-        !take_number(&text, &task.failures) ||
-        !take_number(&text, &task.runner) ||
-        !take_up_to(&text, UINT32_MAX, &node->number) ||
-        !take_number(&text, &node->port) ||
-        !take_number(&text, &node->bus_port) ||
-        !take_text(&text, node->host, sizeof(node->host)) ||
-        !take_text(&text, node->name, sizeof(node->name)))
+    if (!take_number(&part, &kind) || kind > SCALE_TASK_DRAIN ||
+        !take_number(&part, &task.failures) ||
+        !take_number(&part, &task.runner) || !take_identity(&part, &task.node))
         return (struct scale_task){0};
     task.kind = (enum scale_task_kind)kind;
-    task.trial = parse_trial(text);
+    task.trial = parse_trial(part);
+    while (text.size > 0 && postponed->count < SCALE_POSTPONED_MAX) {
+        part = take_part(&text);
+        if (take_identity(&part, &postponed->nodes[postponed->count]))
+            postponed->count++;
+    }
     return task;
 }
 

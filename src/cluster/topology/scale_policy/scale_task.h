@@ -5,6 +5,9 @@
  * second machine or leaving a drained one running. Its text form is
  *
  *     KIND,FAILURES,RUNNER,NUMBER,PORT,BUS_PORT,HOST,NAME[,PHASE,FROM,TO,COST]
+ *
+ * From level 12, ;NUMBER,PORT,BUS_PORT,HOST,NAME follows for each postponed
+ * release. As one text, a node is never both there and in the task.
  */
 #ifndef CLUSTER_TOPOLOGY_SCALE_POLICY_SCALE_TASK_H
 #define CLUSTER_TOPOLOGY_SCALE_POLICY_SCALE_TASK_H
@@ -34,12 +37,22 @@ struct scale_trial {
                       0: unknown */
 };
 
+enum { SCALE_POSTPONED_MAX = 8 };
+
+/* Nodes that were down when their drain ended. Each becomes a task again once
+ * it is removed. */
+struct scale_postponed {
+    uint32_t count;
+    struct scale_identity nodes[SCALE_POSTPONED_MAX];
+};
+
 struct scale_task {
     enum scale_task_kind kind;
     uint32_t failures; /* of the hook, in a row */
     uint32_t runner;   /* the node that has claimed the scale-in hook, or 0 */
     struct scale_identity node;
     struct scale_trial trial;
+    struct scale_postponed postponed;
 };
 
 void scale_task_print(const struct scale_task *task, struct buf *out);

@@ -5,6 +5,7 @@
 
 #include "cluster/replication/host/sets.h"
 #include "cluster/topology/gauges.h"
+#include "cluster/topology/weights.h"
 #include "node/services/service/api.h"
 #include "redis/command/server/info/info.h"
 #include "storage/store/compression/compression.h"
@@ -17,6 +18,7 @@
 enum {
     USABLE_PERCENT = 90, /* of a node's capacity, for planning */
     HOT_STALE_S = 10,    /* without a sample, after which no key is hot */
+    FULL_FORGOTTEN_MS = 24 * 3600 * 1000,
 };
 
 /* ---- CPU and traffic ---- */
@@ -198,7 +200,6 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
     store_stats(store, &stats);
     gauges[GAUGE_HELD] = memory.held_bytes;
     gauges[GAUGE_ROOM] = memory.room_bytes;
-    if (stats.evicted > 0) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
     gauges[GAUGE_PAYLOAD] =
         has_log ? info_live_bytes(store) : stats.object_bytes;
@@ -217,14 +218,54 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
     count_space(gauges, on_disk, disk);
 }
 
+/* A cache that is flushed at each deployment soon fills again. It would spread
+ * and divide each time if a node forgot its evictions any sooner. */
+static void
+note_evictions(struct load_meter *meter, const struct cmd_shared *shared,
+               uint64_t *gauges)
+{
+    uint64_t maxmemory =
+        (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY);
+    struct store_stats stats;
+
+    store_stats(shared->store, &stats);
+    /* CONFIG RESETSTAT restarts the count. */
+    if (stats.evicted != meter->evicted && stats.evicted > 0) {
+        meter->has_evicted = true;
+        meter->half_full_ms = meter->sampled_ms;
+    }
+    if (2 * gauges[GAUGE_HELD] >= gauges[GAUGE_ROOM])
+        meter->half_full_ms = meter->sampled_ms;
+    if ((meter->maxmemory > 0 && maxmemory > meter->maxmemory) ||
+        meter->sampled_ms - meter->half_full_ms >= FULL_FORGOTTEN_MS)
+        meter->has_evicted = false;
+    meter->evicted = stats.evicted;
+    if (maxmemory > 0) meter->maxmemory = maxmemory;
+    if (meter->has_evicted) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
+}
+
+/* Return the weight that this node would derive now, or 0 with ring-weight. */
+static double
+present_size(const struct node *node)
+{
+    const struct cmd_shared *shared = node_shared(node);
+    uint64_t memory =
+        (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY);
+
+    if (settings_decimal(shared->settings, SETTING_RING_WEIGHT) > 0) return 0;
+    return weights_derive(memory != 0 ? memory
+                                      : shared->facts.memory_limit_bytes,
+                          node_worker_count(node));
+}
+
 void
 load_meter_read(struct load_meter *meter, const struct worker *worker,
                 uint64_t *gauges)
 {
     measure_work(meter, worker, gauges);
     measure_storage(worker_shared(worker), gauges);
-    meter->has_evicted |= (gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED) != 0;
-    if (meter->has_evicted) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
+    note_evictions(meter, worker_shared(worker), gauges);
+    gauges[GAUGE_FLAGS] |= gauges_pack_size(present_size(worker_node(worker)));
     /* Further copies that stay uncompressed would divide the ring again. */
     if (!ring_has_surplus(worker_ring(worker)) &&
         !(cmd_has_level(worker_shared(worker), FEATURE_LEVEL_8) &&

@@ -14,8 +14,9 @@ struct load_meter {
     double cores; /* that the load can use; 0: one for each worker */
     uint64_t cpu_us, command_ticks, serial_ticks; /* totals at sampled_ms */
     int64_t sampled_ms;
-    bool has_evicted; /* in this run; CONFIG RESETSTAT clears the store's count
-                       */
+    bool has_evicted; /* so the cache stays divided; see note_evictions() */
+    uint64_t evicted, maxmemory; /* at sampled_ms */
+    int64_t half_full_ms;        /* the data last took half of the room */
 };
 
 /* Fill in the gauges of CPU, traffic and storage. Worker 0, once a second. */

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "cluster/topology/gauges.h"
+#include "cluster/topology/plan.h"
 #include "cluster/topology/scale_policy/autoscale.h"
 #include "cluster/topology/topology.h"
 #include "node/services/autoscale/load_meter.h"
@@ -23,6 +24,7 @@ static const struct bytes task_name = {"scale-task", 10};
 struct scaler {
     struct autoscale machine;
     struct load_meter meter; /* only worker 0 uses it */
+    uint64_t last_change;    /* the id of the layout's, at the last look */
     char refusal[TOPOLOGY_TEXT_BYTES];
 };
 
@@ -46,7 +48,8 @@ bool
 scaler_has_task(const struct ring *ring)
 {
     return state_of(ring) == NULL ||
-           state_of(ring)->machine.task.kind != SCALE_TASK_NONE;
+           state_of(ring)->machine.task.kind != SCALE_TASK_NONE ||
+           state_of(ring)->machine.task.postponed.count > 0;
 }
 
 void
@@ -73,6 +76,17 @@ own_flags(const struct ring *ring)
     if (!settings_is_default(settings, SETTING_SCALE_IN_COMMAND))
         flags |= FLAG_IN_HOOK;
     return flags;
+}
+
+/* `kula-ctl replicas auto` says that the cache will not fill again. */
+static void
+heed_operator(struct scaler *scaler, const struct layout *layout)
+{
+    if (layout == NULL || layout->changes[0] == scaler->last_change) return;
+    scaler->last_change = layout->changes[0];
+    if (layout->kind == TOPOLOGY_REPLICAS &&
+        layout->source == TOPOLOGY_OPERATOR && layout->replicas.is_auto)
+        scaler->meter.has_evicted = false;
 }
 
 /* ---- the state machine's input ---- */
@@ -136,6 +150,8 @@ read_member(const struct ring *ring, const struct member_view *view,
                    view->extras->name);
     node->role = topology_is_spare(ring_topology(ring), view) ? SCALE_SPARE
                                                               : SCALE_OWNER;
+    if (plan_is_drained(ring_members(ring), view->number))
+        node->role = SCALE_DRAINED;
     node->datacenter = ring_name_hash(bytes_str(view->facts->dc));
     node->is_up =
         view->health == MEMBER_UP && (gauges[GAUGE_FLAGS] & FLAG_VALID);
@@ -272,6 +288,7 @@ scaler_second(struct worker *worker, uint64_t ops_per_s)
     load_meter_read(&state_of(ring)->meter, worker, gauges);
     ring_enter(worker);
     members_set_gauges(ring_members(ring), gauges);
+    heed_operator(state_of(ring), members_layout(ring_members(ring)));
     if (members_self_number(ring_members(ring)) != 0) step(worker);
     ring_leave(worker);
 }

@@ -14,8 +14,8 @@ struct ring;
 void scaler_second(struct worker *worker, uint64_t ops_per_s);
 /* Return true if the CPU load decides anything: nodes or copies. */
 bool scaler_needs_cores(const struct node *node);
-/* Return true while a node is being launched or released, or until that is
- * known. Needs the ring lock. */
+/* Return true while a node is being launched or awaits its release, or until
+ * that is known. Needs the ring lock. */
 bool scaler_has_task(const struct ring *ring);
 /* Set the cores that count as a CPU load of 100 %. Worker 0. */
 void scaler_set_cores(struct node *node, double cores);

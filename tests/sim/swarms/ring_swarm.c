@@ -55,6 +55,7 @@ static const char *const fault_names[FAULT_KINDS] = {
     "membership changes proposed",
     "restarts with an empty directory",
     "removed nodes that joined again",
+    "nodes lost during their drain",
     "full disks",
     "layouts agreed beside a full disk",
     "edits of the racks",

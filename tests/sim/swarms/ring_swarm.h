@@ -102,6 +102,7 @@ enum fault_kind {
     CHANGE,
     WIPED,
     REMOVED,
+    LEAVER_LOST,
     FULL_DISK,
     PAST_FULL_DISK,
     RACK_EDIT,
@@ -140,8 +141,8 @@ void faults_end(struct world *world, bool at_once);
 /* Now and then, change only-home-votes or the home. */
 void faults_change_votes(struct world *world);
 void faults_join(struct world *world, struct totals *totals);
-/* Now and then, propose a membership change, wipe a node, fill its disk, or
- * edit the racks. */
+/* Now and then, propose a membership change, wipe a node, fill its disk, edit
+ * the racks, or disturb a node that is being drained. */
 void faults_change_members(struct world *world, struct totals *totals);
 /* Keep the disks full that are due to be, or free all if `at_once`. */
 void faults_keep_disks_full(struct world *world, bool at_once);

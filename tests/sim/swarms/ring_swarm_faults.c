@@ -376,6 +376,43 @@ exile(struct world *world, uint32_t node)
     if (await_era(world, 0)) return_from_old_files(world, node);
 }
 
+static bool
+is_draining(const struct world *world, uint32_t node)
+{
+    const struct members *members =
+        sim_is_up(world->sim, node) ? sim_members(world->sim, node) : NULL;
+    const struct layout *layout =
+        members != NULL ? members_layout(members) : NULL;
+    const struct layout_member *own =
+        layout != NULL ? layout_find(layout, members_self_number(members))
+                       : NULL;
+
+    return own != NULL && own->is_active && own->target.token_count == 0;
+}
+
+/* For so long that the change can end without it. */
+static void
+lose_leaver(struct world *world, uint32_t node, struct totals *totals)
+{
+    int64_t until_ms =
+        sim_now_ms(world->sim) + 8000 + (int64_t)rng_below(&world->dice, 12000);
+    bool is_kept = keeps_memory(world, false);
+
+    if ((is_kept || world->may_lose) && rng_below(&world->dice, 2) == 0) {
+        crash_one(world, node, false);
+        world->back_ms[node] = until_ms;
+        if (!is_kept) world->may_lose = false;
+    } else if (world->heal_ms == 0) {
+        say(world, "isolate the leaver", node);
+        sim_partition(world->sim, 1u << node,
+                      ((1u << world->plan.nodes) - 1) & ~(1u << node));
+        world->heal_ms = until_ms;
+    } else {
+        return;
+    }
+    totals->faults[LEAVER_LOST]++;
+}
+
 void
 faults_change_members(struct world *world, struct totals *totals)
 {
@@ -386,6 +423,9 @@ faults_change_members(struct world *world, struct totals *totals)
     if (world->ring->frees_numbers && !world->has_exiled &&
         !world->plan.heals_itself && rng_below(&world->dice, 300) == 0)
         exile(world, node);
+    if (world->plan.has_faults && is_draining(world, node) &&
+        rng_below(&world->dice, 4) == 0)
+        lose_leaver(world, node, totals);
     if (rng_below(&world->dice, 300) == 0) edit_racks(world, totals);
     if (rng_below(&world->dice, 10) == 0)
         totals->faults[CHANGE] +=

@@ -101,6 +101,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_sick.c \
 	tests/sim/stories/ring_stories_stop.c \
 	tests/sim/stories/ring_stories_eras.c \
+	tests/sim/stories/ring_stories_resize.c \
 	tests/sim/stories/ring_stories_topology.c \
 	tests/sim/stories/ring_stories_tracking.c \
 	tests/sim/stories/ring_stories_types.c \

@@ -26,6 +26,10 @@ def await_healthy(nodes):
         ctl(node, "status", f"--wait={TIMEOUT}", "--nodes", len(nodes))
 
 
+def number(node):
+    return pairs(node.call("KULA.STATUS"))["number"]
+
+
 def topology(node):
     state = pairs(node.call("KULA.TOPOLOGY", "STATUS"))
     return {**state, "nodes": [pairs(row) for row in state["nodes"]]}
@@ -118,15 +122,43 @@ def test_shares_stay_equal_through_every_resize(make_ring, replicas):
         assert_equal_shares(ring[:], copies)
 
         load.use(first)
-        ctl(ring[0], "leave", *(f"{node.host}:{node.port}" for node in ring[3:]),
-            "--yes", f"--wait={TIMEOUT}")
+        ctl(ring[0], "leave", *map(number, ring[3:]), "--yes",
+            f"--wait={TIMEOUT}")
         assert [node.wait() for node in ring[3:]] == [0, 0, 0]
         assert_equal_shares(first, 3)
     assert first[2].client().mget(list(DATA)) == list(DATA.values())
 
 
-def newest(ring):
-    return max(ring, key=lambda node: pairs(node.call("KULA.STATUS"))["number"])
+@pytest.mark.full
+def test_the_status_names_the_commands_for_an_even_ring(make_ring):
+    ring = make_ring(3, "--io-threads", 2, "--maxmemory", "819mb").start()
+    large, = ring.add()
+    large.options += ["--maxmemory", "3276mb"]
+    ring.start()
+    assert "weight-uneven" not in ctl(ring[0], "status", "--json")
+    ctl(ring[0], "config", "set", "maxmemory", "3276mb")
+    words = f"weight {number(large)} 0.25"
+    wait_for(lambda: words in ctl(ring[0], "status"), "the note")
+    ctl(ring[0], *words.split(), "--yes", "--wait")
+    wait_for(lambda: "of its size" not in ring[0].ctl("status").stdout)
+    assert_equal_shares(ring[:], 3)
+
+
+@pytest.mark.full
+def test_the_status_names_the_ways_out_of_a_fourth_node(make_ring):
+    ring = make_ring(4, "--replicas", "auto", "--maxmemory", "96mb",
+                     "--io-threads", 1)
+    spare, = ring.add()
+    spare.options += ["--ring-role", "spare"]
+    for node, zone in zip(ring, "abcac"):
+        node.options += ["--rack", zone]
+    ring.start()
+    surplus = max(number(ring[0]), number(ring[3]))
+    wait_for(lambda: f"'kula-ctl retire {surplus}'" in " ".join(
+        ring[0].ctl("status").stdout.split()), "the warning")
+    assert f"promote {number(spare)}" in ctl(ring[0], "status")
+    ctl(ring[0], "promote", number(spare), "--yes", "--wait")
+    assert_equal_shares(ring[:], 5)
 
 
 def throttled(ring):
@@ -146,8 +178,8 @@ def test_leave_says_that_a_dead_leaver_is_still_a_member(start_ring):
     ring = throttled(start_ring(4, "--io-threads", 1))
     leaver = ring[3]
     with ThreadPoolExecutor() as pool:
-        said = pool.submit(ctl, ring[0], "leave", f"{leaver.host}:{leaver.port}",
-                           "--yes", "--wait", code=5)
+        said = pool.submit(ctl, ring[0], "leave", number(leaver), "--yes",
+                           "--wait", code=5)
         kill_in_its_drain(leaver, ring[0])
         assert "has no slots, and is still a member" in said.result()
     assert leaver.start(wait=False).wait() is not None
@@ -158,7 +190,7 @@ def test_leave_says_that_a_dead_leaver_is_still_a_member(start_ring):
 @pytest.mark.full
 def test_the_change_waits_for_a_dead_leaver_until_finalize(make_ring):
     ring = throttled(found_at_level(make_ring(4, "--io-threads", 1), 11))
-    ctl(ring[0], "leave", f"{ring[3].host}:{ring[3].port}", "--yes")
+    ctl(ring[0], "leave", number(ring[3]), "--yes")
     kill_in_its_drain(ring[3], ring[0])
     wait_for(lambda: "to hand over its keys, hints and clients. It is down"
              in ring[0].ctl("jobs").stdout)
@@ -175,7 +207,7 @@ def test_scale_in_command_runs_once_for_a_dead_leaver(start_ring, tmp_path):
         4, "--io-threads", 1, "--scale-window", 1, "--scale-cooldown", 0,
         "--scale-cpu-high", 0,
         "--scale-in-command", f"cat >> {shlex.quote(str(released))}"))
-    leaver = newest(ring)
+    leaver = max(ring, key=number)
     staying = [node for node in ring if node is not leaver]
 
     def has_event(action):

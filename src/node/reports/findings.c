@@ -196,6 +196,13 @@ check_votes(const struct ring *ring, const struct ring_replicas *replicas,
                        "only-home-votes has no effect. %s.", why);
 }
 
+static bool
+lacks_one_node(const struct ring *ring, const struct layout *layout)
+{
+    return copies_lack_one_node(ring_members(ring), layout,
+                                topology_load(ring_topology(ring)));
+}
+
 static void
 diagnose(struct ring *ring, struct diagnosis_input *input,
          struct output *output)
@@ -213,6 +220,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     lock_take(ring_lock(ring));
     replicas = *ring_replicas(ring);
     members = collect_members(ring, input);
+    input->lacks_one_node =
+        lacks_one_node(ring, members_layout(ring_members(ring)));
     input->row_count = members_count(ring_members(ring));
     input->row_limit = MEMBER_MAX;
     lock_drop(ring_lock(ring));
@@ -300,8 +309,11 @@ put_warning(void *self, const struct finding *finding)
     struct output *output = self;
 
     output->count++;
-    reply_bulk(output->reply,
-               bytes_of(finding->text, strlen(finding->text) - 1));
+    if (finding->command[0] != '\0')
+        reply_bulkf(output->reply, "%s '%s'", finding->text, finding->command);
+    else
+        reply_bulk(output->reply,
+                   bytes_of(finding->text, strlen(finding->text) - 1));
 }
 
 uint32_t
@@ -315,6 +327,7 @@ findings_reply_for_plan(const struct ring *ring, const struct layout *plan,
 
     if (map == NULL) return 0;
     members = collect_members(ring, &input);
+    input.lacks_one_node = lacks_one_node(ring, plan);
     diagnosis_check_racks(&input,
                           &(struct diagnosis_sink){put_warning, &output});
     mem_free(members);

@@ -102,6 +102,12 @@ CASE(copies, racks_weights_and_limits_rule_out_all_copies)
     struct sim *sim = auto_ring(4, 3, 3);
 
     explains(sim, "one rack has at least half");
+    explains(sim, "One more node there restores a copy on every node");
+    (void)fill(sim, 60);
+    (void)sim_run_for(sim, 3000);
+    cr_assert(strstr(sim_call(sim, 0, "KULA.STATUS"), "One more node") == NULL);
+    SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
+    (void)sim_run_for(sim, 3000);
     sim_start(sim, 4);
     await_copies(sim, 5, 5);
     cr_assert(layout_of(sim)->kind == TOPOLOGY_JOIN);

@@ -260,9 +260,10 @@ def test_a_cache_without_volumes_heals_itself(cluster):
         print(f"It serves again after {time.monotonic() - since:.0f} s.")
         cluster.wait_healthy()
 
-    cluster.upgrade(f"--set {USUAL},auth.password=secret,"
-                    "persistence.enabled=false")
-    client = cluster.client(password="secret")
+    cluster("kula-ctl init shop --cache --kubernetes kula.prod && "
+            "kubectl create secret generic shop --from-file=shop")
+    cluster.upgrade(f"--set {USUAL},ringSecret=shop,persistence.enabled=false")
+    client = Application(cluster).connect()
     assert client.pipeline(False).set("kept", "old").wait(
         2, 10000).execute() == [True, 2]
     began = time.monotonic()
@@ -270,13 +271,13 @@ def test_a_cache_without_volumes_heals_itself(cluster):
     heal(began)
     assert client.get("kept") == b"old"
 
-    cluster.lose("kula-0", "kula-1")
-    # They now know a ring that nobody will be left of.
-    cluster.wait_for(lambda: all("joining ring" in cluster(
-        f"kubectl logs kula-{i}") for i in range(2)), "the pods to meet kula-2")
-    began = time.monotonic()
-    cluster.lose("kula-2")
-    heal(began)
+    # The survivor goes once the others know its ring, or while it admits them.
+    for name, text in ("kula-0", "joining ring"), ("kula-2", "(forced)"):
+        cluster.lose("kula-0", "kula-1")
+        cluster.wait_for(lambda: text in cluster(f"kubectl logs {name}"), text)
+        began = time.monotonic()
+        cluster.lose("kula-2")
+        heal(began)
 
 
 @pytest.fixture

@@ -75,12 +75,11 @@ def test_init_writes_private_files_and_never_overwrites(ring):
     ("kula.prod", "cluster.local", " "),
     ("cache.prod.svc.k8s.test", "k8s.test",
      ",fullnameOverride=cache,clusterDomain=k8s.test ")])
-def test_a_ring_for_kubernetes_gets_its_names_and_steps(tmp_path, monkeypatch,
-                                                        service, domain, values):
+def test_a_ring_for_kubernetes(tmp_path, monkeypatch, service, domain, values):
     monkeypatch.chdir(tmp_path)
     told = ctl(f"init shop --kubernetes {service} --name out.test")
     name, ring = service.split(".")[0], tmp_path / "shop/ring"
-    assert f"install {name} utils/helm/kula --set ringSecret=shop{values}" in told
+    assert f"{name} utils/helm/kula --set ringSecret=shop{values}" in told
     assert "ssh" not in told and "Warning" not in told
     assert value(ring, "ring-seeds") == f"{name}-nodes.prod.svc.{domain}:16379"
     assert value(ring, "tls-names").split() == [

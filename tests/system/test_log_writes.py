@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import random
 import re
 import resource
 import shutil
@@ -102,7 +103,7 @@ def test_ring_member_forwards_writes_after_a_write_error(start_ring, nodes,
 
 
 @pytest.fixture
-def btrfs_node(make_node, tmp_path):
+def btrfs_node(make_node, tmp_path, request):
     """An unstarted node whose directory is a small btrfs."""
     if not shutil.which("mkfs.btrfs"):
         pytest.skip("needs mkfs.btrfs")
@@ -110,7 +111,7 @@ def btrfs_node(make_node, tmp_path):
     with contextlib.ExitStack() as cleanup:
         image.touch()
         cleanup.callback(image.unlink)
-        os.truncate(image, 500 << 20)
+        os.truncate(image, getattr(request, "param", 500 << 20))
         run("mkfs.btrfs", image, check=True)
         if run("mount", "-o", "loop", image, node.dir).returncode:
             pytest.skip("cannot mount btrfs")
@@ -189,6 +190,26 @@ def test_overwrites_do_not_fill_a_btrfs(btrfs_node, quota):
             client.set(key % 1000, value)
     node.kill()
     assert node.start().call("DBSIZE") == 1000
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("btrfs_node", [20 << 30], indirect=True)
+def test_cache_recovers_from_a_quota_on_a_large_btrfs(btrfs_node):
+    """statvfs(3) shows plenty of space there."""
+    node = btrfs_node
+    run("btrfs", "quota", "enable", node.dir, check=True)
+    run("btrfs", "qgroup", "limit", "500M", node.dir, check=True)
+    node.options += ["--maxmemory", "300mb",
+                     "--maxmemory-policy", "allkeys-lru"]
+    client, value = node.start().client(), os.urandom(100_000)
+    keys = [*range(2400), *random.Random(1).choices(range(2400), k=12_000)]
+    for first in range(0, len(keys), 20):
+        pipeline = client.pipeline(transaction=False)
+        for key in keys[first:first + 20]:
+            pipeline.set(key, value)
+        pipeline.execute(raise_on_error=False)
+    assert "quota exceeded" in node.log()
+    wait_for(lambda: client.set(0, value) and client.delete(0), timeout=20)
 
 
 @pytest.mark.release

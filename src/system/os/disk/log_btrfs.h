@@ -28,8 +28,7 @@ int log_btrfs_allocate(struct log_btrfs *btrfs, int fd, uint64_t bytes,
 void log_btrfs_release(struct log_btrfs *btrfs);
 /* Bring statvfs(3) up to date: at once if few segments fit, or else soon. */
 void log_btrfs_commit(struct log_btrfs *btrfs, uint64_t segment_bytes);
-/* Return true if few fitted then. No page should be dirtied early in that case:
- * one that is written twice takes twice the space, until its segment goes. */
+/* Return true if few fitted then. */
 bool log_btrfs_is_short(const struct log_btrfs *btrfs);
 /* Return the free space that the log must not plan with. */
 uint64_t log_btrfs_margin(const struct log_btrfs *btrfs,

@@ -59,8 +59,9 @@ struct log_disk {
     struct log_space space;
     bool has_resized; /* a file of the log, since that was measured */
     bool grows_quickly;
-    int told_error;      /* what the server's log said last */
-    uint64_t told_stays; /* the same: a segment that stays */
+    uint32_t doubtful_segments; /* see note_make() */
+    int told_error;             /* what the server's log said last */
+    uint64_t told_stays;        /* the same: a segment that stays */
     bool is_snapshot;
     _Atomic bool is_diverted;
     bool releases_pages;
@@ -539,13 +540,25 @@ choose_large_folios(struct log_disk *disk, const struct log_task *task)
     return is_large;
 }
 
+/* Return true if few segments fit. No page should be dirtied early then: on a
+ * copy-on-write file system, one that is written twice takes twice the space
+ * until its segment goes. That can use up all that compaction frees. */
+static bool
+is_short(const struct log_disk *disk)
+{
+    return disk->doubtful_segments > 0 || log_btrfs_is_short(disk->btrfs);
+}
+
 /* Pages are there, and may be written to, before somebody waits for them. */
 static int
 touch(struct log_disk *disk, const struct log_task *task)
 {
     uint64_t from = task->from / disk->page * disk->page;
 
-    if (log_btrfs_is_short(disk->btrfs)) return 0;
+    if (is_short(disk)) {
+        (void)madvise(task->memory, task->bytes, MADV_RANDOM);
+        return 0;
+    }
     if (!choose_large_folios(disk, task))
         (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
     if (madvise(task->memory + from, task->to - from, MADV_POPULATE_WRITE) == 0)
@@ -894,6 +907,18 @@ note_safe(struct log_disk *disk)
         disk->unsafe_id = 0;
 }
 
+/* Only a refusal shows a quota. Space counts as short from then on, until many
+ * segments in a row have been made. */
+static void
+note_make(struct log_disk *disk, int error)
+{
+    enum { DOUBTFUL_SEGMENTS = 1024 };
+
+    if (error == ENOSPC || error == EDQUOT)
+        disk->doubtful_segments = DOUBTFUL_SEGMENTS;
+    if (error == 0 && disk->doubtful_segments > 0) disk->doubtful_segments--;
+}
+
 static void
 measure_space(struct log_disk *disk)
 {
@@ -921,6 +946,7 @@ work(struct log_disk *disk, struct log_task *task)
         disk->has_resized |= error == 0 && (task->kind == LOG_TASK_MAKE ||
                                             task->kind == LOG_TASK_REMOVE ||
                                             task->kind == LOG_TASK_REPLACE);
+        if (task->kind == LOG_TASK_MAKE) note_make(disk, error);
         if (error != 0 &&
             (task->kind == LOG_TASK_SYNC || task->kind == LOG_TASK_CLOSE))
             note_unsafe(disk, task->id);

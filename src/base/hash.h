@@ -24,6 +24,12 @@ uint64_t hash_plain(struct bytes data);
 /* Return hash_plain() of `first` followed by `second`. */
 uint64_t hash_plain_pair(struct bytes first, struct bytes second);
 
+/* hash_plain() of bytes that arrive in pieces. */
+struct hash_stream *hash_stream_new(void);
+void hash_stream_add(struct hash_stream *stream, struct bytes data);
+uint64_t hash_stream_value(const struct hash_stream *stream);
+void hash_stream_free(struct hash_stream *stream); /* NULL is fine */
+
 /* Mixes two words into one; not keyed. */
 static inline uint64_t
 hash_mix(uint64_t a, uint64_t b)

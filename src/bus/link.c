@@ -16,9 +16,10 @@ enum {
     ROOM_STEP = 64 * 1024,     /* first room for an unfinished frame */
     ROOM_KEPT = 64 * 1024,     /* more is given back when it is empty */
     ROOM_BUSY = LINK_OUT_SOFT, /* the same for output, while it is needed */
-    SKEW_EASE_MS = 10 * 1000,  /* time in which skew_ms rises by 1 */
-    CLOCK_STEP_MS = 1000,      /* a wall clock that moves by more was set */
-    CLOCK_BACK_MS = 25,        /* likewise, if frames show that it went back */
+    PAGE_LEAST = 4096,
+    SKEW_EASE_MS = 10 * 1000, /* time in which skew_ms rises by 1 */
+    CLOCK_STEP_MS = 1000,     /* a wall clock that moves by more was set */
+    CLOCK_BACK_MS = 25,       /* likewise, if frames show that it went back */
 };
 
 void
@@ -45,6 +46,7 @@ void
 link_deinit(struct link *link)
 {
     buf_deinit(&link->in);
+    skip_deinit(&link->skip);
     buf_deinit(&link->out);
     slice_queue_clear(&link->slices);
     link->out_at = 0;
@@ -666,6 +668,60 @@ keep(struct link *link, struct bytes bytes, size_t whole)
     if (used > FRAME_HEAD_BYTES) note_sign(link); /* no PING is as long */
 }
 
+/* Call it once for a large frame, when its start has arrived. A request that is
+ * admitted gets all its memory now, so that the next one is judged beside it.
+ */
+static void
+judge(struct link *link, const struct link_events *events, size_t whole)
+{
+    struct frame request;
+    size_t size = skip_find_request(buf_bytes(&link->in), &request);
+
+    if (size == 0 || events->admits == NULL) return;
+    if (!events->admits(events->self, &request, size)) {
+        skip_begin(&link->skip, buf_bytes(&link->in), whole);
+    } else if (link->in.room < whole && !grow_input(&link->in, whole)) {
+        link_break(link, "no memory for a frame");
+    } else {
+        for (size_t at = link->in.used; at < whole; at += PAGE_LEAST)
+            link->in.data[at] = 0; /* make it resident */
+    }
+}
+
+static void
+keep_and_judge(struct link *link, const struct link_events *events,
+               struct bytes bytes, size_t whole)
+{
+    size_t before = link->in.used;
+
+    keep(link, bytes, whole);
+    if (UNLIKELY(whole > LINK_LARGE) && before < SKIP_KEPT_BYTES &&
+        link->in.used >= SKIP_KEPT_BYTES && link->in.used < whole)
+        judge(link, events, whole);
+}
+
+/* Return the bytes that follow the skipped frame. */
+static NOINLINE struct bytes
+skip_more(struct link *link, const struct link_events *events,
+          struct bytes bytes, int64_t now_ms, int64_t wall_ms)
+{
+    struct frame batch, request;
+
+    bytes = skip_take(&link->skip, bytes);
+    note_sign(link);
+    if (link->skip.left > 0) return bytes;
+    if (skip_end(&link->skip, buf_bytes(&link->in), &batch)) {
+        (void)skip_find_request(buf_bytes(&link->in), &request);
+        on_frame(link, events, &batch, now_ms, wall_ms);
+        if (link->state == LINK_OPEN)
+            events->on_skipped(events->self, link, &request);
+    } else {
+        bad_frame(link, "a damaged frame", wall_ms);
+    }
+    buf_deinit(&link->in);
+    return bytes;
+}
+
 /* Adds to the unfinished frame what it still wants; what is left of the bytes
  * is returned, nothing if the frame is still not whole. */
 static struct bytes
@@ -676,12 +732,14 @@ finish(struct link *link, const struct link_events *events, struct bytes bytes,
     size_t whole, want;
     enum frame_result result;
 
+    if (UNLIKELY(link->skip.left > 0))
+        return skip_more(link, events, bytes, now_ms, wall_ms);
     result =
         frame_read(buf_bytes(&link->in), payload_max(link), &frame, &whole);
     ASSERT(result == FRAME_MORE);
     want = (whole > 0 ? whole : FRAME_HEAD_BYTES) - link->in.used;
     if (want > bytes.size) want = bytes.size;
-    keep(link, bytes_of(bytes.data, want), whole);
+    keep_and_judge(link, events, bytes_of(bytes.data, want), whole);
     if (link->state == LINK_BROKEN) return bytes;
     bytes = bytes_of(bytes.data + want, bytes.size - want);
 
@@ -718,7 +776,7 @@ link_lacks(const struct link *link, struct bytes bytes)
 {
     size_t end = frame_size(link, buf_bytes(&link->in));
 
-    if (end < link->in.used) return 0;
+    if (end < link->in.used || link->skip.left > 0) return 0;
     end -= link->in.used;
     while (end < bytes.size) {
         size_t size =
@@ -737,7 +795,7 @@ link_room(struct link *link, size_t *room)
     struct buf *in = &link->in;
     size_t whole = frame_size(link, buf_bytes(in));
 
-    if (whole <= ROOM_STEP) return NULL;
+    if (whole <= ROOM_STEP || link->skip.left > 0) return NULL;
     *room = min_u64(*room, whole - in->used);
     if (in->room - in->used < *room &&
         !grow_input(in, min_u64(whole, 4 * (in->used + *room))))
@@ -769,7 +827,7 @@ link_input(struct link *link, const struct link_events *events,
             on_frame(link, events, &frame, now_ms, wall_ms);
             bytes = bytes_of(bytes.data + used, bytes.size - used);
             break;
-        case FRAME_MORE: keep(link, bytes, used); return;
+        case FRAME_MORE: keep_and_judge(link, events, bytes, used); return;
         case FRAME_BAD: bad_frame(link, "a damaged frame", wall_ms); return;
         }
     }

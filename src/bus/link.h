@@ -24,6 +24,7 @@
 #include "base/node_id.h"
 #include "base/slice_queue.h"
 #include "bus/frame.h"
+#include "bus/skip.h"
 
 enum {
     LINK_NONCE_BYTES = 32,
@@ -115,6 +116,7 @@ struct link {
     uint8_t versions[2]; /* lowest and highest that HELLO offered */
     bool is_challenged;  /* caller: PROOF is written */
     struct buf in;       /* the start of an unfinished frame */
+    struct skip skip;    /* of the rest of that frame */
     struct buf out;      /* to be sent */
     size_t out_at;
     struct slice_queue slices; /* the rest of the output */
@@ -181,6 +183,12 @@ struct link_events {
     void (*on_batch)(void *self, struct link *link, const struct frame *parts,
                      uint32_t count);
     void *self;
+    /* Optional. Return false to skip a REQUEST of `size` bytes, above
+     * LINK_LARGE. on_skipped then takes the place of on_frame. Both get only
+     * the start of its payload. */
+    bool (*admits)(void *self, const struct frame *request, size_t size);
+    void (*on_skipped)(void *self, struct link *link,
+                       const struct frame *request);
 };
 void link_input(struct link *link, const struct link_events *events,
                 struct bytes bytes, int64_t now_ms, int64_t wall_ms);

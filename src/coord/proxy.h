@@ -21,4 +21,11 @@ WARN_UNUSED struct outcome proxy_request(struct coord *coord, struct link *link,
                                          const struct frame *frame,
                                          uint8_t repeats);
 
+/* Return true if the node has memory for a large REQUEST of `size` bytes, whose
+ * start has arrived. Otherwise its link skips it, and it must be refused. */
+bool proxy_admits(const struct cmd_env *env, const struct frame *request,
+                  size_t size);
+void proxy_refuse_skipped(struct coord *coord, struct link *link,
+                          const struct frame *request);
+
 #endif

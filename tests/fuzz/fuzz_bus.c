@@ -81,7 +81,10 @@ open_link(struct link *link)
 static void
 feed(struct link *link, struct seen *seen, struct bytes input, size_t step_max)
 {
-    struct link_events events = {on_open, on_frame, on_batch, seen};
+    struct link_events events = {.on_open = on_open,
+                                 .on_frame = on_frame,
+                                 .on_batch = on_batch,
+                                 .self = seen};
     struct rng rng = {.state = step_max};
     size_t at = 0;
 

@@ -39,6 +39,10 @@ condition_put(const struct members *members, struct buf *out)
     wire_put_varint(out, own->report.capacity_bytes);
     for (uint32_t i = 0; i < SICKNESS_LAGGARDS; i++)
         wire_put_varint(out, own->report.laggards[i]);
+    if (own->report.limit_bytes > 0) {
+        wire_put_varint(out, own->report.limit_bytes);
+        wire_put_varint(out, own->report.room_bytes);
+    }
     codec_section_end(out, place);
 }
 
@@ -60,6 +64,10 @@ condition_take(struct members *members, const struct node_id *from,
         condition.report.capacity_bytes = wire_varint(&reader);
     for (uint32_t i = 0; i < SICKNESS_LAGGARDS && !wire_is_done(&reader); i++)
         condition.report.laggards[i] = (uint16_t)wire_varint(&reader);
+    if (!wire_is_done(&reader)) {
+        condition.report.limit_bytes = wire_varint(&reader);
+        condition.report.room_bytes = wire_varint(&reader);
+    }
     if (reader.is_bad) return false;
     if (member != NULL) member->condition = condition;
     return true;

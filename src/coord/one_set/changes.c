@@ -95,7 +95,8 @@ capture_record(struct execution *exec, uint64_t hash, struct record *record)
 
 enum {
     RECORD_EXTRA_BYTES = 128, /* usually enough for all other fields */
-    CHANGES_MAX = 513 << 20,  /* enough for the largest string */
+    LARGE_CHANGES = 1 << 20,
+    CHANGES_MAX = 513 << 20, /* enough for the largest string */
 };
 
 static size_t
@@ -297,6 +298,27 @@ version_before(void *self, const struct store_key *key)
     return cell != 0 ? &all[cell - 1].version : NULL;
 }
 
+/* A buffer that grew in steps would leave a copy in the allocator's freed
+ * pages. Make space for the keys from `first` on, if that is possible. */
+static NOINLINE void
+reserve_rest(struct execution *exec, const struct store_key *keys, size_t first)
+{
+    struct ordered *ordered = &exec->coord->ordered;
+    const struct written_key *written = (void *)ordered->written.data;
+    uint64_t bytes = ordered->context.bytes.used;
+
+    for (size_t i = first; i < written_count(ordered); i++) {
+        struct store_sight sight;
+
+        if (store_look(exec->store, &keys[written[i].at], 0, &sight) &&
+            sight.version != written[i].version)
+            bytes += sight.record.key.size + sight.record.value.size +
+                     RECORD_EXTRA_BYTES;
+    }
+    if (buf_reserve(&ordered->changes, min_u64(bytes, CHANGES_MAX)) != ERR_OK)
+        return; /* reserve() reports it */
+}
+
 bool
 write_changes_end(struct execution *exec, const struct cmd_call *call)
 {
@@ -305,6 +327,7 @@ write_changes_end(struct execution *exec, const struct cmd_call *call)
     size_t count = written_count(&coord->ordered);
     uint32_t key_count;
     const struct store_key *keys = cmd_located_keys(call, &key_count);
+    size_t large_bytes = LARGE_CHANGES;
     bool is_complete = true;
 
     coord->ordered.changes.used = 0;
@@ -317,6 +340,10 @@ write_changes_end(struct execution *exec, const struct cmd_call *call)
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
+        if (UNLIKELY(coord->ordered.changes.used > large_bytes)) {
+            reserve_rest(exec, keys, i);
+            large_bytes = SIZE_MAX;
+        }
         store_set_write_context(exec->store, key->slot, NULL);
         is_complete &= put_key(exec, key, &written[i]);
         if (UNLIKELY(coord->ordered.context.is_provisional))

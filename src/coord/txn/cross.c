@@ -165,10 +165,18 @@ script_timeline(struct nest *nest)
     return (struct timeline){TIMELINE_CROSS, cross->timeline};
 }
 
+static uint64_t
+script_written_bytes(struct nest *nest)
+{
+    return cross_effects_written_bytes(cross_of(nest));
+}
+
 static const struct nest_ops CROSS_OPS = {.run = script_run,
                                           .pause = script_pause,
                                           .roll_back = script_roll_back,
-                                          .timeline = script_timeline};
+                                          .timeline = script_timeline,
+                                          .written_bytes = script_written_bytes,
+                                          .commit_copies = CROSS_COMMIT_COPIES};
 
 const struct op *
 cross_op_of(struct nest *nest)

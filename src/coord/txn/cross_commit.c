@@ -2,9 +2,11 @@
 
 #include "base/compare.h"
 #include "coord/route.h"
+#include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_phases.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_stage.h"
+#include "redis/command/container.h"
 
 #include <stdlib.h>
 
@@ -149,6 +151,8 @@ cross_commit(struct cross *cross)
     uint32_t writers = count_writers(cross);
     struct request request = {0};
 
+    if (UNLIKELY(cross->log.used > CONTAINER_LARGE))
+        cross_effects_check_commit(cross);
     if (!cross_is_running(cross)) return;
     if (writers > 0 && route_has_one_set(cross->coord, cross->key_set.keys,
                                          cross->key_set.count)) {

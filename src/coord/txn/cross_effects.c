@@ -4,6 +4,7 @@
  */
 #include "coord/txn/cross_effects.h"
 
+#include "redis/command/container.h"
 #include "redis/command/notify.h"
 #include "redis/pubsub/hub.h"
 
@@ -124,4 +125,30 @@ cross_effects_check(struct cross *cross)
                      step_bytes(cross) + cross->keys.used + cross->outbox.used,
                      limit))
         cross_too_large(cross);
+}
+
+uint64_t
+cross_effects_written_bytes(const struct cross *cross)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < cross_step_count(cross); i++) {
+        const struct cross_step *step = &cross_steps(cross)[i];
+
+        if (step->is_write && !step->is_twin)
+            bytes += step->args.size + step->imports.size;
+    }
+    return bytes;
+}
+
+void
+cross_effects_check_commit(struct cross *cross)
+{
+    struct cmd_env *env = cross->coord->env;
+    uint64_t copies = CROSS_COMMIT_COPIES + (env->router != NULL), bytes;
+
+    if (!(cross->flags & BRANCH_SCRIPT) || !cross_is_running(cross)) return;
+    bytes = cross_effects_written_bytes(cross);
+    if (bytes > CONTAINER_LARGE && !container_admit(env, copies * bytes, bytes))
+        cross_answer(cross, BYTES_LIT("-" CONTAINER_SCRIPT_TEXT "\r\n"));
 }

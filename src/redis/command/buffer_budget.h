@@ -32,10 +32,4 @@ buffer_budget_held(const struct cmd_shared *shared)
     return bytes;
 }
 
-/* Return false if the memory that is free now cannot hold the copies of a
- * SET of this size. `held` bytes are allocated for it
- * already. A client-query-buffer-limit that was set allows any. */
-bool buffer_budget_affords(const struct cmd_env *env, uint64_t bytes,
-                           uint64_t held);
-
 #endif

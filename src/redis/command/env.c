@@ -19,8 +19,6 @@ enum {
     AHEAD_LEAST = 16 << 20, /* for unread pipelines; see ahead_limit() */
     AHEAD_CONFIGURED = 128 << 20,
     BUFFER_LEAST = 64 << 20, /* of the limits, however little memory is free */
-    REQUEST_LEAST = 1 << 20, /* is never refused for lack of memory */
-    MARGIN_SHARE = 64,       /* of the host's memory: no request may take it */
     SESSION_BYTES = 1536,    /* of an idle connection without TLS */
     CLOCK_US = 500,          /* cmd_limits.clock_ticks */
 };
@@ -122,21 +120,6 @@ affordable_bytes(const struct cmd_env *env)
     if (env->shared->facts.memory_limit_bytes == 0) return INT64_MAX;
     return max_u64(BUFFER_LEAST,
                    spare_bytes(env) / (env->router != NULL ? 4 : 2));
-}
-
-/* In a ring, no other owner holds more copies than this node may. */
-bool
-buffer_budget_affords(const struct cmd_env *env, uint64_t bytes, uint64_t held)
-{
-    const struct cmd_shared *shared = env->shared;
-    uint64_t limit = shared->facts.memory_limit_bytes;
-    uint64_t copies = env->router != NULL ? 3 : 2;
-
-    return bytes <= REQUEST_LEAST || limit == 0 ||
-           settings_is_set(shared->settings,
-                           SETTING_CLIENT_QUERY_BUFFER_LIMIT) ||
-           store_needed_bytes(shared->store, held) + copies * bytes <=
-               limit - limit / MARGIN_SHARE;
 }
 
 /* The unread pipelines of all workers share one budget. In each tick a worker

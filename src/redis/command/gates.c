@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "redis/command/acl/login.h"
 #include "redis/command/acl/permit.h"
+#include "redis/command/container.h"
 #include "redis/command/pubsub.h"
 #include "redis/command/refusal.h"
 #include "redis/command/scripting.h"
@@ -166,12 +167,25 @@ room_gate(const struct cmd_shared *shared, struct store *store, size_t bytes,
                                                             : GATE_MEMORY;
 }
 
+/* multi_queue() checks those itself. */
+static bool
+is_queued(const struct cmd_call *call)
+{
+    return (call->client->flags & CLIENT_MULTI) &&
+           !(call->spec->flags & CMD_IN_MULTI);
+}
+
 static inline bool
 has_room(struct cmd_call *call)
 {
-    return room_gate(call->env->shared, call->store,
-                     multi_bytes(call->client) + call_bytes(call),
-                     call->wall_ms) == GATE_OPEN;
+    size_t bytes = multi_bytes(call->client) + call_bytes(call);
+
+    /* No key is evicted for a write that the container cannot take. */
+    if (UNLIKELY(bytes >= LARGE_BYTES) && !is_queued(call) &&
+        !container_admit_call(call, bytes))
+        return false;
+    return room_gate(call->env->shared, call->store, bytes, call->wall_ms) ==
+           GATE_OPEN;
 }
 
 static bool
@@ -190,8 +204,10 @@ gates_oom(const struct cmd_call *call)
                   store_is_disk_full(call->store);
     const char *label = is_own ? labels->own : labels->overfull;
     struct gates_oom oom = {GATES_OOM_TEXT};
-    size_t used;
+    size_t bytes = multi_bytes(call->client) + call_bytes(call), used;
 
+    if (bytes > CONTAINER_LARGE && call->env->has_refused_large)
+        return (struct gates_oom){CONTAINER_OOM_TEXT};
     lock_take(&labels->lock);
     if (label[0] != '\0')
         (void)snprintf(oom.text, sizeof(oom.text), "%s Full: %.120s.",
@@ -199,8 +215,7 @@ gates_oom(const struct cmd_call *call)
     lock_drop(&labels->lock);
     used = strlen(oom.text);
     if (store_is_disk_full(call->store) ||
-        exceeds_tier(call->env->shared,
-                     multi_bytes(call->client) + call_bytes(call))) {
+        exceeds_tier(call->env->shared, bytes)) {
         (void)snprintf(oom.text + used, sizeof(oom.text) - used,
                        " The write does not fit into disk-max-bytes.");
     } else if (used > strlen(GATES_OOM_TEXT)) {

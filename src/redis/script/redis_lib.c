@@ -5,6 +5,7 @@
 #include "base/ticks.h"
 #include "config/renames.h"
 #include "redis/command/acl/check.h"
+#include "redis/command/container.h"
 #include "redis/command/server/info/info.h"
 #include "redis/command/txn/nested.h"
 #include "redis/script/convert.h"
@@ -65,6 +66,7 @@ static const char *
 gather_arguments(lua_State *lua, struct bytes **gathered)
 {
     struct vm *vm = vm_of(lua);
+    struct run *run = vm->job.self;
     size_t count = (size_t)lua_gettop(lua), i;
     size_t padding = -vm->scratch.used % _Alignof(struct bytes);
     size_t list_bytes = count * sizeof(struct bytes);
@@ -83,6 +85,7 @@ gather_arguments(lua_State *lua, struct bytes **gathered)
 
         if (type == LUA_TSTRING) {
             args[i] = vm_to_bytes(lua, index);
+            run->unchecked_bytes += args[i].size;
         } else if (type == LUA_TNUMBER) {
             args[i] = bytes_of(
                 digits, number_format_double(digits, lua_tonumber(lua, index)));
@@ -123,6 +126,17 @@ refusal(const struct run *run, struct bytes *args, uint32_t count)
     return "ERR Write commands are not allowed from read-only scripts.";
 }
 
+static NOINLINE void
+require_memory(struct vm *vm, const struct bytes *args, uint32_t count)
+{
+    struct run *run = vm->job.self;
+
+    run->checked_bytes += run->unchecked_bytes;
+    run->unchecked_bytes = 0;
+    if (!nested_has_memory(run->call, args, count, &run->checked_bytes))
+        vm_escape(vm, VM_HOST_IS_FULL);
+}
+
 /* Push the command's reply. Return true if it is an error. */
 static bool
 call_command(lua_State *lua)
@@ -141,6 +155,8 @@ call_command(lua_State *lua)
     if (error == NULL) error = refusal(run, args, count);
     vm->scratch.used = scratch_used; /* nothing writes to it before the call */
     if (error != NULL) return return_error(lua, error);
+    if (UNLIKELY(run->unchecked_bytes > CONTAINER_LARGE))
+        require_memory(vm, args, count);
     reply->used = 0;
     if (nested_call(run->call, args, count, run->protocol, reply) ==
         NESTED_ABANDON) {

@@ -7,6 +7,7 @@
 #include "redis/script/run.h"
 
 #include "base/number.h"
+#include "redis/command/container.h"
 #include "redis/command/gates.h"
 #include "redis/command/txn/nested.h"
 #include "redis/resp/reply_limit.h"
@@ -18,6 +19,7 @@
 enum {
     FIRST_KEY = 3,           /* argument */
     STALE_SCRIPTS_MAX = 256, /* compiled, but no longer cached */
+    IDLE_SHARE = 8,          /* of the free memory, for a state that is kept */
     HANDLER = 1,             /* place of the message handler on the stack */
 };
 
@@ -340,6 +342,14 @@ can_pause(const struct run *run)
     return (run->call->spec->flags & CMD_NESTS) != 0;
 }
 
+static uint64_t
+host_room(void *self, size_t bytes, size_t more)
+{
+    const struct run *run = self;
+
+    return container_room(run->call->env, bytes, bytes + more);
+}
+
 bool
 run_begin(struct run *run)
 {
@@ -352,6 +362,7 @@ run_begin(struct run *run)
             (uint32_t)settings_int(settings, SETTING_SCRIPT_MAX_DEPTH),
         .seed = rng_next(&env->rng),
         .pause = can_pause(run) ? busy_pause : busy_check_load,
+        .room = host_room,
         .self = run,
     };
     struct reply *result;
@@ -376,6 +387,7 @@ stop_error(const struct run *run, enum vm_stop stop)
 {
     if (stop == VM_OUT_OF_MEMORY)
         return "ERR Script exceeded script-max-memory; its writes were undone";
+    if (stop == VM_HOST_IS_FULL) return CONTAINER_SCRIPT_TEXT;
     if (stop == VM_KILLED)
         return run->is_function
                    ? "ERR Script killed by user with FUNCTION KILL..."
@@ -385,6 +397,16 @@ stop_error(const struct run *run, enum vm_stop stop)
     return run->is_function
                ? "ERR Error registering functions: ERR FUNCTION LOAD timeout"
                : "ERR Error compiling script (new function): timeout";
+}
+
+/* An idle state's garbage would take the space of the next large request. */
+static NOINLINE void
+drop_large_state(const struct run *run)
+{
+    struct vm *vm = run->interpreter->vm;
+
+    if (container_room(run->call->env, 0, 0) < IDLE_SHARE * vm->bytes)
+        vm->is_broken = true;
 }
 
 void
@@ -416,6 +438,7 @@ run_end(struct run *run)
         reply_error(call->reply, stop == VM_RUNNING ? reply_limit_error(false)
                                                     : stop_error(run, stop));
     }
+    if (UNLIKELY(run->interpreter->vm->has_asked_host)) drop_large_state(run);
     interpreter_give(run->worker, run->interpreter, call->env->now_ms);
 }
 

@@ -53,6 +53,8 @@ struct run {
     bool is_loading; /* a library: it may register functions, but not call */
     struct buf *registered; /* for their encoding; may be NULL */
     int protocol;           /* of nested replies */
+    /* Of its commands' arguments: before and since memory was checked. */
+    uint64_t checked_bytes, unchecked_bytes;
     /* Where the uncaught error was raised. */
     char error_source[32];
     int error_line;

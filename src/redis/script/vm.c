@@ -17,6 +17,7 @@ enum {
     /* With a large heap, one instruction can take milliseconds. */
     LARGE_HEAP_BYTES = 4 << 20,
     LARGE_HEAP_INSTRUCTIONS = 20,
+    HOST_STEP_BYTES = 1 << 20,
     FUEL = 1000,
     PAUSE_US = 1000,
     PAUSE_PACES = 200,
@@ -102,15 +103,40 @@ on_instructions(lua_State *lua, lua_Debug *event)
 
 /* ---- memory ---- */
 
-void
-vm_require(struct vm *vm, size_t more)
+/* Garbage counts until it is collected, so that starts halfway to the limit. */
+static void
+ask_host(struct vm *vm, size_t more)
+{
+    uint64_t room = vm->job.room(vm->job.self, vm->bytes, more);
+
+    vm->unasked_bytes = 0;
+    vm->has_asked_host = true;
+    if (vm->bytes + more > room) stop_job(vm, VM_HOST_IS_FULL);
+    vm->collect_bytes =
+        min_u64(vm->collect_bytes, (vm->bytes + more + room) / 2);
+}
+
+static NOINLINE void
+require_large(struct vm *vm, size_t more)
 {
     size_t limit = vm->job.memory_limit;
 
     /* Large jobs of one worker share twice the limit. */
     if (more > limit || vm->bytes + more > limit ||
-        (*vm->group_bytes + more > 2 * limit && vm->bytes + more > limit / 16))
+        (*vm->group_bytes + more > 2 * limit &&
+         vm->bytes + more > limit / 16)) {
         stop_job(vm, VM_OUT_OF_MEMORY);
+    } else if (vm->job.room != NULL &&
+               (vm->unasked_bytes += more) >= HOST_STEP_BYTES) {
+        ask_host(vm, more);
+    }
+}
+
+void
+vm_require(struct vm *vm, size_t more)
+{
+    if (UNLIKELY(more > vm->small_bytes || vm->bytes + more > vm->small_bytes))
+        require_large(vm, more);
 }
 
 static bool
@@ -321,6 +347,9 @@ vm_begin(struct vm *vm, const struct vm_job *job)
     vm->random_state = job->seed;
     vm->fuel = FUEL;
     vm->paces = 0;
+    vm->small_bytes =
+        min_u64(job->memory_limit / 16, vm->bytes + HOST_STEP_BYTES);
+    vm->has_asked_host = false;
     vm->pause_ticks = 0;
     plan_collection(vm);
     (void)lua_sethook(vm->lua, on_instructions, LUA_MASKCOUNT,

@@ -20,6 +20,7 @@ enum vm_stop {
     VM_KILLED,
     VM_TIMED_OUT,
     VM_OUT_OF_MEMORY,
+    VM_HOST_IS_FULL, /* see vm_job.room */
 };
 
 /* Slots of the registry. luaL_ref is not used. */
@@ -40,6 +41,9 @@ struct vm_job {
     uint64_t seed;        /* for math.random */
     /* Called about once a millisecond. It may suspend the stack. */
     enum vm_stop (*pause)(void *self);
+    /* Optional. Return how large a state of `bytes` may become on this host.
+     * Called after about each megabyte that a large state allocates. */
+    uint64_t (*room)(void *self, size_t bytes, size_t more);
     void *self;
 };
 
@@ -59,6 +63,9 @@ struct vm {
     uint64_t random_state;
     struct buf scratch; /* used as a stack by the libraries */
     size_t bytes;
+    size_t small_bytes;   /* up to this size, no limit applies */
+    size_t unasked_bytes; /* allocated since job.room was called */
+    bool has_asked_host;  /* in this job */
     size_t collect_bytes; /* above this, collect all garbage */
     size_t *group_bytes;  /* of all states of the worker */
     int64_t fuel;         /* work left until the clock is read */

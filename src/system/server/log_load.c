@@ -34,7 +34,9 @@
 #include "storage/store/tier.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/crash.h"
+#include "system/os/process/process.h"
 #include "system/os/process/signals.h"
+#include "system/server/memory_watch.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -50,6 +52,7 @@ enum {
     CUT_LEAST = 256 * 1024,   /* less is not worth a change */
     LEAD_SHARE = 32,          /* of maxmemory; see keep_pace */
     PACE_US = 100,
+    WATCH_BYTES = 128 * 1024, /* of frames, between looks at the memory */
     MAPPED_MOST = 256,
     SCAN_SHARE = 10, /* of the progress, for find_prefix */
 };
@@ -85,7 +88,9 @@ struct log_load {
     _Atomic bool has_discarded;
     uint32_t discarded_segments; /* the oldest ones, in all slots; thread 0 */
     uint32_t delay_us;
-    uint64_t max_bytes;       /* maxmemory; 0: none */
+    uint64_t max_bytes;    /* maxmemory; 0: none */
+    uint64_t memory_limit; /* of the machine or container */
+    struct memory_watch memory;
     const struct part *parts; /* during log_load_run */
     struct lock map_lock;
     _Atomic int map_error; /* an errno, which has stopped the load */
@@ -100,8 +105,9 @@ struct part {
     struct log_reader reader;
     struct log_frame frames[BATCH];
     uint32_t frame_count;
-    bool is_short;                  /* they are of a footer */
-    uint64_t done_bytes;            /* in the segments before */
+    bool is_short;       /* they are of a footer */
+    uint64_t done_bytes; /* in the segments before */
+    uint64_t unwatched_bytes;
     size_t released;                /* offset of the last release of pages */
     _Atomic uint64_t applied_bytes; /* its position in the whole log */
     uint64_t allowed_bytes; /* how far it may go without a look at the others */
@@ -355,6 +361,17 @@ make_room(struct store *store)
 }
 
 static void
+watch_memory(struct part *part)
+{
+    struct log_load *load = part->all;
+
+    part->unwatched_bytes = 0;
+    memory_watch_load(&load->memory, load->memory_limit,
+                      (part->done_bytes + part->reader.at) * 100 /
+                          (load->facts->total_bytes + 1));
+}
+
+static void
 put_batch(struct part *part)
 {
     struct store *store = part->all->store;
@@ -384,6 +401,8 @@ put_batch(struct part *part)
             recovery_apply(store, &part->load, &part->reader, &part->frames[i],
                            part->all->wall_ms);
         }
+        part->unwatched_bytes += LOG_FRAME_BYTES + part->frames[i].payload.size;
+        if (UNLIKELY(part->unwatched_bytes >= WATCH_BYTES)) watch_memory(part);
     }
     part->frame_count = 0;
     make_room(store);
@@ -996,6 +1015,7 @@ log_load_run(struct log_load *load, struct store *store,
     load->store = store;
     load->facts = facts;
     load->max_bytes = max_bytes;
+    load->memory_limit = process_memory_limit();
     load->parts = parts;
     begin(load, thread_count);
     if (load->sets != NULL) find_prefix(load);

@@ -43,6 +43,7 @@
 #include "system/server/log_loader.h"
 #include "system/server/log_start.h"
 #include "system/server/log_stop.h"
+#include "system/server/memory_watch.h"
 #include "system/server/pause_meter.h"
 #include "system/server/preflight.h"
 #include "system/server/prepare.h"
@@ -98,7 +99,8 @@ struct server {
     uint64_t program_bytes; /* resident pages of files without a log */
     int daemon_fd, signal_fd;
     bool has_pid_file;
-    bool is_serving;         /* the workers have been started */
+    bool is_serving; /* the workers have been started */
+    struct memory_watch memory_watch;
     bool is_unsaved;         /* the snapshot at its stop has failed */
     _Atomic bool has_failed; /* while it was serving already */
 };
@@ -542,6 +544,8 @@ on_tick(void *self)
                       server->identity.dir_fd);
     start_timer_set_saving(server->start_timer, save_is_stopping(server->node));
     if (server->is_serving) mistakes_tick(server->node);
+    if (server->is_serving)
+        memory_watch_refill(&server->memory_watch, server->node);
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
     if (scaler_needs_cores(server->node))
@@ -589,6 +593,7 @@ fill_facts(struct server *server)
 
     facts->total_memory_bytes = process_memory_total();
     facts->memory_limit_bytes = process_memory_limit();
+    facts->measure_bytes = memory_watch_measure;
     facts->pid = getpid();
     facts->start_wall_ms = (int64_t)(clock_wall_us() / 1000);
     (void)snprintf(facts->executable, sizeof(facts->executable), "%.1000s",

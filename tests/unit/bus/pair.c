@@ -38,6 +38,25 @@ on_batch(void *self, struct link *link, const struct frame *parts,
     if (count > 0) seen->batches++;
 }
 
+static bool
+admits(void *self, const struct frame *request, size_t size)
+{
+    const struct pair_seen *seen = self;
+
+    (void)request;
+    return seen->request_max == 0 || size <= seen->request_max;
+}
+
+static void
+on_skipped(void *self, struct link *link, const struct frame *request)
+{
+    struct pair_seen *seen = self;
+
+    (void)link;
+    seen->skipped_id = request->request_id;
+    buf_must_add(&seen->payloads, request->payload.data, 1);
+}
+
 static void
 set_ring(struct link_ring *ring, uint8_t id)
 {
@@ -102,9 +121,13 @@ wall_of(const struct pair *pair, const struct link *link)
 void
 pair_feed(struct pair *pair, struct link *to, struct bytes bytes)
 {
-    struct link_events events = {on_open, on_frame, on_batch,
-                                 to == &pair->caller ? &pair->caller_seen
-                                                     : &pair->answerer_seen};
+    struct link_events events = {
+        on_open,
+        on_frame,
+        on_batch,
+        to == &pair->caller ? &pair->caller_seen : &pair->answerer_seen,
+        admits,
+        on_skipped};
 
     while (bytes.size > 0) {
         size_t size = bytes.size;

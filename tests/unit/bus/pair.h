@@ -18,6 +18,8 @@ struct pair_seen {
     const char *last_payload; /* where it lay: never to be read */
     const char *break_with;   /* on_frame breaks the link with this reason */
     uint32_t opened_before_frames;
+    size_t request_max; /* larger ones are skipped; 0: no limit */
+    uint64_t skipped_id;
 };
 
 struct pair {

@@ -95,3 +95,79 @@ CASE(link_slices, a_slice_after_the_change_to_tls_is_held)
     slice_release(body.block);
     pair_deinit(&pair);
 }
+
+enum { LARGE = 2 * LINK_LARGE };
+
+/* Return the stream of "a", LARGE bytes of "b", and "c". */
+static struct buf
+large_between_small(struct pair *pair, uint8_t type)
+{
+    struct buf body = {mem_must(LARGE), LARGE, LARGE}, stream = {0};
+    struct link *link = &pair->caller;
+
+    memset(body.data, 'b', LARGE);
+    pair_init(pair);
+    pair_open(pair);
+    pair->answerer_seen.request_max = LARGE - 1;
+    pair_send(pair, link, &(struct frame){.type = FRAME_REQUEST},
+              BYTES_LIT("a"), false);
+    pair_send(pair, link, &(struct frame){.type = type, .request_id = 7},
+              buf_bytes(&body), false);
+    pair_send(pair, link, &(struct frame){.type = FRAME_REQUEST},
+              BYTES_LIT("c"), false);
+    buf_must_add(&stream, link_output(link).data, link_output(link).size);
+    buf_deinit(&body);
+    return stream;
+}
+
+CASE(link_skip, a_refused_request_takes_no_memory_and_keeps_its_place)
+{
+    static const size_t cuts[] = {7, 4096, SKIP_KEPT_BYTES, 100 * 1000};
+
+    for (size_t i = 0; i < ARRAY_LEN(cuts); i++) {
+        struct pair pair;
+        struct buf stream = large_between_small(&pair, FRAME_REQUEST);
+
+        pair.cut = cuts[i];
+        pair_feed(&pair, &pair.answerer, bytes_of(stream.data, LARGE));
+        cr_expect(lt(sz, pair.answerer.in.room, LINK_LARGE / 2));
+        cr_expect(link_room(&pair.answerer, &(size_t){100}) == NULL);
+        pair_feed(&pair, &pair.answerer, buf_rest(&stream, LARGE));
+        cr_expect(bytes_equal(buf_bytes(&pair.answerer_seen.payloads),
+                              BYTES_LIT("abc")));
+        cr_expect(eq(u64, pair.answerer_seen.skipped_id, 7));
+        buf_deinit(&stream);
+        pair_deinit(&pair);
+    }
+}
+
+CASE(link_skip, damage_in_the_skipped_bytes_breaks_the_link)
+{
+    struct pair pair;
+    struct buf stream = large_between_small(&pair, FRAME_REQUEST);
+
+    pair.cut = RECEIVE_BYTES;
+    stream.data[LINK_LARGE] ^= 1;
+    pair_feed(&pair, &pair.answerer, buf_bytes(&stream));
+    cr_expect(pair.answerer.state == LINK_BROKEN);
+    cr_expect(eq(sz, pair.answerer_seen.payloads.used, 0));
+    buf_deinit(&stream);
+    pair_deinit(&pair);
+}
+
+CASE(link_skip, entries_replies_and_admitted_requests_arrive_whole)
+{
+    static const uint8_t types[] = {FRAME_SETS, FRAME_REPLY, FRAME_REQUEST};
+
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        struct pair pair;
+        struct buf stream = large_between_small(&pair, types[i]);
+
+        pair.cut = RECEIVE_BYTES;
+        pair.answerer_seen.request_max += types[i] == FRAME_REQUEST;
+        pair_feed(&pair, &pair.answerer, buf_bytes(&stream));
+        cr_expect(eq(sz, pair.answerer_seen.payloads.used, LARGE + 2));
+        buf_deinit(&stream);
+        pair_deinit(&pair);
+    }
+}

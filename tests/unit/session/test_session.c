@@ -341,7 +341,9 @@ takes_set(struct talk *talk, size_t size)
     talk_bytes(peer, "\r\n", 2);
     reply = talk_heard(peer);
     if (strcmp(reply, "+OK\r\n") == 0) return true;
-    cr_expect(strstr(reply, "-ERR the request is larger") == reply);
+    cr_expect(
+        strstr(reply, "-ERR the request is larger than the free memory") ==
+        reply);
     return false;
 }
 
@@ -384,6 +386,37 @@ CASE(session, so_is_a_large_transaction)
     cr_expect(strstr(talk_heard(peer), "-ERR transaction exceeds") >
               peer->heard.data + 128 * strlen("+QUEUED\r\n"));
     talk_end(&talk);
+}
+
+static const char *
+with_free_memory(struct talk *talk, size_t bytes, const char *line)
+{
+    struct talk_peer *peer = talk_open(talk, 0);
+
+    node_shared(talk->node)->facts.memory_limit_bytes =
+        mem_live_bytes() + bytes;
+    return talk_say(talk, peer, line);
+}
+
+CASE(session, so_are_scripts)
+{
+    static const char *const lines[] = {
+        "EVAL \"redis.call('SET','k',1) return #string.rep('a',8e6)\" 0\r\n",
+        "EVAL \"redis.call('SET','k',1) local v = string.rep('a',3e5) "
+        "for i = 1, 50 do redis.call('SET',i,v) end\" 0\r\n",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        struct talk talk;
+
+        talk_start(&talk, 1);
+        cr_expect(strstr(with_free_memory(&talk, 10 << 20, lines[i]),
+                         "-OOM not enough free memory") != NULL,
+                  "%zu", i);
+        SAYS(talk_open(&talk, 0), "DBSIZE\r\n", ":0\r\n");
+        cr_expect(with_free_memory(&talk, 200 << 20, lines[i])[0] != '-');
+        talk_end(&talk);
+    }
 }
 
 CASE(session, draining_discards_input_and_ends_at_its_deadline)

@@ -13,8 +13,8 @@
 
 #include "base/feature_level.h"
 #include "base/memory.h"
-#include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
+#include "redis/command/container.h"
 #include "redis/command/families.h"
 #include "redis/command/key_locks.h"
 #include "redis/command/outbox.h"
@@ -103,12 +103,18 @@ multi_selected_db(const struct client *client)
     return multi != NULL && multi->count > 0 ? multi->db : client->db;
 }
 
-/* EXEC holds one more copy than a SET. */
-static bool
-is_too_much(const struct cmd_call *call, size_t bytes)
+/* Return the error if the queue cannot have this size. EXEC holds one more copy
+ * than a SET. */
+static const char *
+size_error(const struct cmd_call *call, size_t bytes)
 {
-    return bytes > call->env->limits.query_bytes ||
-           !buffer_budget_affords(call->env, bytes + bytes / 3, bytes);
+    if (bytes > call->env->limits.query_bytes)
+        return "ERR transaction exceeds client-query-buffer-limit, which by "
+               "default follows the free memory";
+    if (bytes > CONTAINER_LARGE &&
+        !container_may_receive(call->env, bytes + bytes / 3, bytes))
+        return "ERR transaction exceeds the free memory";
+    return NULL;
 }
 
 static void
@@ -158,6 +164,7 @@ multi_queue(struct cmd_call *call)
     struct multi_state *multi = call->client->multi;
     size_t bytes = call->arg_count * sizeof(*call->args);
     struct bytes *args = NULL;
+    const char *error;
     uint32_t i;
 
     ASSERT(multi != NULL);
@@ -168,8 +175,9 @@ multi_queue(struct cmd_call *call)
     }
     for (i = 0; i < call->arg_count; i++)
         bytes += call->args[i].size;
-    if (is_too_much(call, multi->bytes + bytes)) {
-        refuse(call, "ERR transaction exceeds client-query-buffer-limit");
+    error = size_error(call, multi->bytes + bytes);
+    if (error != NULL) {
+        refuse(call, error);
         return;
     }
     if (queue_reserve(multi)) args = copy_args(call, bytes);
@@ -540,9 +548,10 @@ multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
 
         if (is_watched(client, &key)) continue;
         bytes += sizeof(struct watched) + key.name.size;
-        if (is_too_much(call, bytes)) {
-            reply_error(call->reply, "ERR watched keys exceed "
-                                     "client-query-buffer-limit");
+        if (size_error(call, bytes) != NULL) {
+            reply_error(call->reply,
+                        "ERR watched keys exceed "
+                        "client-query-buffer-limit or the free memory");
             return;
         }
         if (!watch_one(call, &key,

@@ -22,6 +22,9 @@ struct nest_ops {
     /* Undo what the innermost script has done. */
     void (*roll_back)(struct nest *nest);
     struct timeline (*timeline)(struct nest *nest);
+    /* Return the size of its writes so far, without those that it overwrote. */
+    uint64_t (*written_bytes)(struct nest *nest);
+    uint32_t commit_copies; /* of those, before they are stored and sent */
 };
 
 struct nest {

@@ -5,6 +5,7 @@
 
 #include "redis/command/acl/check.h"
 #include "redis/command/acl/permit.h"
+#include "redis/command/container.h"
 #include "redis/command/data.h"
 #include "redis/command/gates.h"
 #include "redis/command/txn/nest.h"
@@ -117,6 +118,27 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     }
     *reply = writer.out;
     return result_of(nest);
+}
+
+bool
+nested_has_memory(struct cmd_call *outer, const struct bytes *args,
+                  uint32_t count, uint64_t *bytes)
+{
+    struct cmd_env *env = outer->env;
+    struct nest *nest = outer->nest;
+    const struct cmd_spec *spec = cmd_find(args, count);
+    uint64_t copies = nest->ops->commit_copies + (env->router != NULL);
+    uint64_t own = 0, more = 0;
+
+    if (spec != NULL && (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE))) {
+        for (uint32_t i = 1; i < count; i++)
+            own += args[i].size;
+        /* The commit log gets a script's changes only when it ends. */
+        more = own * (container_copies_of(spec) + (env->shared->log != NULL));
+    }
+    if (container_admit(env, more + copies * *bytes, *bytes)) return true;
+    *bytes = nest->ops->written_bytes(nest) + own;
+    return container_admit(env, more + copies * *bytes, *bytes);
 }
 
 enum nested_result

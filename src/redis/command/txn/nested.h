@@ -42,6 +42,11 @@ WARN_UNUSED enum nested_result nested_call(struct cmd_call *outer,
                                            const struct bytes *args,
                                            uint32_t count, int protocol,
                                            struct buf *reply);
+/* Return true if every owner has memory for that command, and for committing
+ * it with the earlier ones (container.h). *bytes is at least the size of all
+ * their arguments, and may be lowered to what the commit will need. */
+bool nested_has_memory(struct cmd_call *outer, const struct bytes *args,
+                       uint32_t count, uint64_t *bytes);
 /* Let a long handler give way to the event loop. Call it about every 100,000
  * Lua instructions. */
 WARN_UNUSED enum nested_result nested_pause(struct cmd_call *outer);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "system/os/net/socket.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 enum {
     OTHERS_TIMEOUT_MS = 2000, /* for a node that may be dead */
     PROBES_MAX = 3,           /* of gather_is_outside() */
+    NAME_ROOM = CTL_HOST_MAX + sizeof(":65535"),
 };
 
 static bool
@@ -350,6 +352,45 @@ is_on_host(const struct gathered *node, const struct ctl *ctl, const char *name)
            strncasecmp(host.data, host_of(ctl, node->row), host.size) == 0;
 }
 
+static bool
+is_known(const struct gather *gather, const struct ctl *ctl, const char *name)
+{
+    for (uint32_t i = 0; i < gather->count; i++) {
+        if (is_named(&gather->nodes[i], ctl, name) ||
+            is_on_host(&gather->nodes[i], ctl, name))
+            return true;
+    }
+    return false;
+}
+
+/* A member may announce its address, although users know its host by name.
+ * Return HOST[:PORT] with that address in `out`, or else `name`. A word without
+ * a dot is not looked up, since it may be a mistyped node-name. */
+static const char *
+resolve_name(const struct gather *gather, const struct ctl *ctl,
+             const char *name, char out[NAME_ROOM])
+{
+    const char *port = name + strcspn(name, ":");
+    char host[CTL_HOST_MAX], why[256];
+    union socket_end ends[3];
+    uint32_t count;
+
+    (void)snprintf(host, sizeof(host), "%.*s", (int)(port - name), name);
+    if (strchr(host, '.') == NULL || socket_parse(host, ends)) return name;
+    count = socket_resolve(host, 0, false, ends, ARRAY_LEN(ends), why);
+    /* More than one address of a family may mean several hosts. */
+    if (count > 2 ||
+        (count == 2 && ends[0].any.sa_family == ends[1].any.sa_family))
+        return name;
+    for (uint32_t i = 0; i < count; i++) {
+        socket_host(&ends[i], host, sizeof(host));
+        if (snprintf(out, NAME_ROOM, "%s%s", host, port) < NAME_ROOM &&
+            is_known(gather, ctl, out))
+            return out;
+    }
+    return name;
+}
+
 struct gathered *
 gather_find(const struct gather *gather, const struct ctl *ctl,
             const char *name)
@@ -358,7 +399,10 @@ gather_find(const struct gather *gather, const struct ctl *ctl,
     struct buf list = {0};
     uint32_t count = 0;
     bool is_host = true;
+    char resolved[NAME_ROOM];
 
+    if (name != NULL && !is_known(gather, ctl, name))
+        name = resolve_name(gather, ctl, name, resolved);
     /* A node-name wins, even if it is also another node's host. */
     for (uint32_t i = 0; i < gather->count; i++)
         is_host = is_host && !is_named(&gather->nodes[i], ctl, name);

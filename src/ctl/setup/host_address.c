@@ -4,7 +4,6 @@
 #include "system/server/seeds.h"
 
 #include <arpa/inet.h>
-#include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -52,20 +51,13 @@ static bool
 find_name(const struct ring_copy *ring, const union socket_end *source,
           char name[CTL_HOST_MAX])
 {
-    char host[HOST_NAME_MAX + 1] = "";
-
-    (void)gethostname(host, sizeof(host) - 1);
     for (uint32_t i = 0; i < ring->seed_count; i++) {
-        const char *domain = strchr(ring->seeds[i], '.');
-
-        if (domain != NULL && !host_address_is_numeric(ring->seeds[i]) &&
-            snprintf(name, CTL_HOST_MAX, "%.*s%s", (int)strcspn(host, "."),
-                     host, domain) < CTL_HOST_MAX &&
+        if (seeds_name_beside(ring->seeds[i], name, CTL_HOST_MAX) &&
             is_own_name(ring, name, false))
             return true;
     }
-    (void)snprintf(name, CTL_HOST_MAX, "%s", host);
-    if (is_own_name(ring, name, false)) return true;
+    if (gethostname(name, CTL_HOST_MAX) == 0 && is_own_name(ring, name, false))
+        return true;
     return !socket_is_loopback(source) &&
            getnameinfo(&source->any, sizeof(*source), name, CTL_HOST_MAX, NULL,
                        0, NI_NAMEREQD) == 0 &&
@@ -86,7 +78,7 @@ name_new_host(const struct ring_copy *ring, const union socket_end *source,
         buf_must_printf(
             warnings,
             "No name in the seeds' domains resolves to this host's network "
-            "address, so clients and kula-ctl must call it %s. To use a name, "
+            "address, so it announces %s. To announce a name, "
             "edit announce-address in kula.conf, and restart the node if it "
             "runs.\n",
             address);

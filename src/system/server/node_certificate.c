@@ -4,6 +4,8 @@
 #include "system/os/net/socket.h"
 #include "system/server/seeds.h"
 
+#include <unistd.h>
+
 enum { RENEW_S = 24 * 3600, RETRY_S = 3600, SHOWN_BYTES_MAX = 400 };
 
 static bool
@@ -31,9 +33,17 @@ add_once(struct buf *list, struct bytes name)
     buf_must_add(list, name.data, name.size);
 }
 
-/* A seed's name may lead to this node, now or once it replaces that host. DNS
- * is not asked, since it may be slow or down, and each node can sign any of
- * these names anyway. */
+static void
+add_if_permitted(struct node_certificate *certificate, const char *name)
+{
+    if (authority_permits(certificate->authority, bytes_str(name)))
+        add_once(&certificate->names, bytes_str(name));
+}
+
+/* A seed's name may lead to this node, now or once it replaces that host. So
+ * may the host's own name, even if the node announces an address. DNS is not
+ * asked, since it may be slow or down, and each node can sign any of these
+ * names anyway. */
 static void
 add_seed_names(struct node_certificate *certificate,
                const struct settings *settings)
@@ -42,11 +52,15 @@ add_seed_names(struct node_certificate *certificate,
 
     for (uint32_t i = 0; i < config.seed_count; i++) {
         const char *host = config.seeds[i].host;
+        char own[sizeof(config.seeds[i].host)];
         union socket_end end;
 
-        if (!socket_parse(host, &end) &&
-            authority_permits(certificate->authority, bytes_str(host)))
-            add_once(&certificate->names, bytes_str(host));
+        if (socket_parse(host, &end)) continue;
+        add_if_permitted(certificate, host);
+        if (seeds_name_beside(host, own, sizeof(own)))
+            add_if_permitted(certificate, own);
+        if (gethostname(own, sizeof(own)) == 0)
+            add_if_permitted(certificate, own);
     }
 }
 

@@ -1,10 +1,13 @@
 #include "system/server/seeds.h"
 
 #include "base/err.h"
+#include "system/os/net/socket.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static bool
 parse_number(const char *text, unsigned long most, unsigned long *out)
@@ -108,4 +111,17 @@ seeds_of(const struct settings *settings)
         config.seed_count = 0;
     buf_deinit(&line);
     return config;
+}
+
+bool
+seeds_name_beside(const char *seed, char *out, size_t room)
+{
+    const char *domain = strchr(seed, '.');
+    char host[HOST_NAME_MAX + 1];
+    union socket_end end;
+
+    return domain != NULL && !socket_parse(seed, &end) &&
+           gethostname(host, sizeof(host)) == 0 &&
+           (size_t)snprintf(out, room, "%.*s%s", (int)strcspn(host, "."), host,
+                            domain) < room;
 }

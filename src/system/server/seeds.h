@@ -21,5 +21,7 @@ WARN_UNUSED int seeds_parse(struct bytes line, struct member_config *config,
 /* Return the seeds of `settings`, and nothing else. An invalid line has none.
  */
 struct member_config seeds_of(const struct settings *settings);
+/* Write this host's name in the domain of `seed`, or return false. */
+bool seeds_name_beside(const char *seed, char *out, size_t room);
 
 #endif

@@ -229,8 +229,10 @@ shake_hands(struct tunnel *tunnel, const struct ctl_tls *options,
     if (!send_name(tunnel->tls, options, host)) return tls_error(tunnel->tls);
     switch (tls_handshake(tunnel->tls)) {
     case TLS_OK:
-        return is_expected(tunnel->tls, options, host)
-                   ? NULL
+        if (is_expected(tunnel->tls, options, host)) return NULL;
+        return options->authority != NULL
+                   ? "hostname mismatch (use the address that the node "
+                     "announces, or add this name to the ring file's tls-names)"
                    : "hostname mismatch (reissue the node's certificate with "
                      "this host; if clients use another name, give it with "
                      "--sni)";

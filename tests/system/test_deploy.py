@@ -214,6 +214,15 @@ def test_adds_tls_beside_a_plain_port(tmp_path):
         assert hosts.logins("app", hosts.password("app")) == 3
 
 
+def test_a_named_host_with_another_ca_gets_only_that_advice(tmp_path):
+    for name in "shop", "other":
+        run(CTL, "init", name, "127.0.0.1", cwd=tmp_path, check=True)
+    done = run(CTL, "deploy", "shop", "127.0.0.1", cwd=tmp_path, env={
+        "KULA_SSH": "echo == ring file ==; /bin/cat other/ring; :"})
+    assert done.returncode == 3 and "join --force" in done.stdout
+    assert done.stderr.endswith("each named host has failed\n")
+
+
 def test_a_destination_cannot_be_an_option_or_a_command(tmp_path):
     run(CTL, "init", "shop", "127.0.0.1", cwd=tmp_path, check=True)
     for word in "-oProxyCommand=x", "a;b", "a b", "$(a)", "":

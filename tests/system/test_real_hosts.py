@@ -61,6 +61,52 @@ def test_a_later_host_announces_its_name(tmp_path, seed, hostname, records,
     assert ("restart the node" in str(told["warnings"])) == lacks_name
 
 
+# Two hosts of a ring with names. The second announces its address.
+TWO_HOSTS = """
+ip link set lo up
+mount --bind hosts /etc/hosts
+hostname d
+export KULA_RING=shop/ring
+"$0" init shop a.shop.test
+"$0" join a --into a <shop/ring
+echo "bind 127.0.0.2\nbus-bind 127.0.0.2\nadmin-bind 127.0.0.2" >>a/kula.conf
+"$0" join b --into d --address 127.0.0.4 <shop/ring
+for host in a d; do
+    "$1" $host/kula.conf --dir $host --io-threads 1 >$host.log 2>&1 &
+done
+"$0" -h d.shop.test ready --wait=30
+"$0" -h e.shop.test nodes 2>mismatch || true
+for name in d.shop.test d.shop.test:6379 d.shop.test:1 all.shop.test; do
+    "$0" safe-to-stop $name >$name 2>&1 || true
+done
+"""
+
+
+@pytest.mark.ci
+def test_a_host_that_announces_its_address_answers_to_its_name(tmp_path):
+    if run(*NAMESPACES, "ip", "link").returncode != 0:
+        pytest.skip("needs root and network namespaces")
+    (tmp_path / "hosts").write_text(
+        "127.0.0.2 a.shop.test\n127.0.0.4 d.shop.test e.shop.test\n"
+        "127.0.0.2 all.shop.test\n127.0.0.4 all.shop.test\n")
+    done = run(*NAMESPACES, "--pid", "--kill-child", "--mount-proc", "sh",
+               "-ec", TWO_HOSTS, CTL, SERVER)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "ring file's tls-names" in (tmp_path / "mismatch").read_text()
+    for name in "d.shop.test", "d.shop.test:6379":
+        assert "127.0.0.4:6379" in (tmp_path / name).read_text()
+    for name in "d.shop.test:1", "all.shop.test":
+        assert "matches no member" in (tmp_path / name).read_text()
+
+
+def test_a_forced_join_repairs_a_host_that_has_missed_a_rekey(ring):
+    join(ring.read_text())
+    ctl("rekey shop")
+    ctl("rekey shop --finish --force")
+    said = join(ring.read_text(), "--force")
+    assert "Restart the node" in said and "another ring" not in said
+
+
 def test_the_bus_and_the_console_listen_on_both_families(ring, make_node):
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()

@@ -175,7 +175,7 @@ def test_finish_refuses_until_all_nodes_have_the_file(
         assert f"({reader.localize(HOSTS[2])}:" in refusal()
     reader.deploy()
     said = ctl("rekey shop --finish")
-    assert "Dropped" in said and ("Restart any node" in said) == (not user)
+    assert "Dropped" in said and ("deploy --restart" in said) == (not user)
     assert "nothing old" in ctl("rekey shop --finish")
 
     # The finished file is not deployed, and a host is down for the next rekey.

@@ -255,8 +255,9 @@ put_fix(const struct verdict_input *input, const struct advice_sink *sink)
     } else if (!put_about(input, sink, verdict_is_cut_off_by_tls,
                           FINDING_CORRECT_CERTIFICATES,
                           "Running, but cut off by TLS: ",
-                          ". Correct the certificates, and send their servers "
-                          "SIGHUP.") &&
+                          ". Deploy the current ring file to any host that "
+                          "lacks it. With your own CA, correct the "
+                          "certificates, and send their servers SIGHUP.") &&
                !put_about(input, sink, is_running_unheard,
                           FINDING_RESTORE_NETWORK,
                           "Running, but not heard by the node that was asked: ",

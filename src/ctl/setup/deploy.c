@@ -314,10 +314,13 @@ run(struct deploy *deploy)
     ring_copy_warn(&deploy->ring.file, &deploy->warnings);
     say_lines(deploy, "Warning: ", buf_bytes(&deploy->warnings));
     if (count == 0) {
-        (void)snprintf(deploy->error, sizeof(deploy->error),
-                       "nothing changed: no host with a live member was "
-                       "reached. If the nodes are down, or ssh knows the hosts "
-                       "by other names, name them after the folder");
+        (void)snprintf(
+            deploy->error, sizeof(deploy->error), "nothing changed: %s",
+            ctl->word_count > 1
+                ? "each named host has failed"
+                : "no host with a live member was reached. If the nodes are "
+                  "down, or ssh knows the hosts by other names, name them "
+                  "after the folder");
         return report(deploy, CTL_NO_CONNECTION);
     }
     if (ctl->is_dry_run) return report(deploy, CTL_OK);

@@ -34,7 +34,8 @@ struct join {
     struct buf config;     /* the host's kula.conf */
     struct settings *host; /* what it set before this run */
     bool is_first;         /* it has no ring-file line yet */
-    bool is_other_ring;    /* the installed ring file may be another ring's */
+    bool is_other_ring;    /* the host belonged to another ring */
+    bool needs_restart;    /* the installed file's CA is not in the new one */
     const char *zone;      /* NULL: not given */
     char address[CTL_HOST_MAX];
     struct outcome outcome;
@@ -134,9 +135,11 @@ check_same_ring(struct join *join)
     /* --force does not help, because the node would refuse the file too. */
     if (installed.authority != NULL)
         code = ring_copy_check_age(&join->ring, join->ctl, &installed);
+    join->needs_restart = problem != NULL;
+    join->is_other_ring = problem != NULL && installed.authority != NULL &&
+                          strcmp(installed.name, join->ring.name) != 0;
     ring_copy_deinit(&installed);
     if (code != CTL_OK) return code;
-    join->is_other_ring = problem != NULL;
     if (problem == NULL || join->ctl->is_forced) return CTL_OK;
     return ctl_fail(join->ctl, CTL_REFUSED,
                     "%s %s. To replace it anyway, add --force. " MOVE_ADVICE,
@@ -307,6 +310,10 @@ describe(struct join *join)
                is_ignored(join, SETTING_ANNOUNCE_ADDRESS, join->ctl->address)) {
         buf_must_printf(&outcome->steps,
                         "Edit kula.conf, and restart the node.\n");
+    } else if (join->needs_restart && !join->is_first) {
+        buf_must_printf(&outcome->steps, "%s\n",
+                        is_service ? "systemctl restart kula-server"
+                                   : "Restart the node.");
     } else if (is_service) {
         buf_must_printf(&outcome->steps, "systemctl reload kula-server\n");
     } else if (join->is_first) {

@@ -143,6 +143,7 @@ finish(struct rekey *rekey)
     struct ring_edit *edit = &rekey->edit;
     struct folder *folder = &edit->folder;
     struct buf ca = {0};
+    struct kubernetes place;
     bool has_new_secret;
     int code;
 
@@ -180,8 +181,11 @@ finish(struct rekey *rekey)
     if (has_new_secret)
         buf_must_printf(
             &rekey->outcome.steps,
-            "Restart any node that 'kula-ctl status' names. Only "
-            "that ends the old ring secret and open connections.\n");
+            "Connections with an old password stay open. To close them, "
+            "restart every node in turn%s. Do so in any case if the status "
+            "says that the old ring secret is still accepted.\n",
+            kubernetes_of(&place, &edit->ring) ? ""
+                                               : ", with deploy --restart");
     return CTL_OK;
 }
 

@@ -523,6 +523,8 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
         sim_set_setting(world->sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (with->types) /* compact the logs all the time */
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
+    if (seed % 13 < 3)
+        sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "majority");
     /* the oracles tell NOQUORUM from UNCERTAIN */
     sim_set_setting(world->sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     if (is_noisy) sim_be_noisy(world->sim);

@@ -1,13 +1,16 @@
 """Real processes lose their data directories, and the ring recovers."""
 
+import json
 import shutil
 
 import pytest
 
 from harness import pairs, wait_for
+from releases import HIGHEST_LEVEL, LATEST, level, old_server
 
 DATA = {f"key:{i}": str(i) for i in range(1000)}
 QUICK = ("--node-timeout-ms", 1000)
+HEIRS = ("--replace-lost-majority", "yes")
 
 
 def restart_empty(node):
@@ -55,6 +58,71 @@ def test_forced_recovery_after_losing_the_majority(start_ring):
         restart_empty(node)
     await_members(ring)
     assert_has_data(ring[2])
+
+
+def make_pods(make_ring):
+    """Return an unstarted ring of three with the chart's settings."""
+    ring = make_ring(3, *QUICK, "--bootstrap-expect", 3)
+    for index, node in enumerate(ring):
+        node.options += [*HEIRS, "--node-name", f"pod-{index}"]
+    return ring
+
+
+def lose_two(ring):
+    with ring[0].client(single_connection_client=True) as client:
+        client.mset(DATA)
+        assert client.wait(2, 30000) == 2
+    for node in ring[1:]:
+        node.kill()
+    for node in ring[1:]:
+        restart_empty(node)
+
+
+def awaits_recovery(node):
+    findings = json.loads(node.ctl("status", "--json").stdout)["findings"]
+    return "await-recovery" in [finding["code"] for finding in findings]
+
+
+@pytest.mark.full
+def test_a_survivor_replaces_a_lost_majority(make_ring):
+    ring = make_pods(make_ring).start()
+    ring[0].call("ACL", "SETUSER", "app", "on", ">secret", "+get", "~*")
+    lose_two(ring)
+    wait_for(lambda: awaits_recovery(ring[0]))
+    await_members(ring)
+    assert_has_data(ring[2])
+    assert "app" in ring[2].call("ACL", "USERS")
+    assert "no majority is left" in ring[2].ctl("events").stdout
+
+
+@pytest.mark.full
+def test_heirs_found_a_new_ring_if_the_survivor_dies_too(make_ring):
+    ring = make_pods(make_ring).start()
+    lose_two(ring)
+    for node in ring[1:]:
+        wait_for(lambda: "joining ring" in node.log())
+    restart_empty(ring[0])
+    ring.wait_healthy()
+    assert ring[1].call("SET", "lock", "x", "NX")
+    for node in ring:
+        assert node.call("DBSIZE") == 1
+        assert level(node) == HIGHEST_LEVEL
+        assert node.info("ring")["conditional_writes_safe"]
+
+
+@pytest.mark.full
+def test_the_heirs_may_run_the_previous_release(make_ring):
+    ring = make_pods(make_ring)
+    new = ring[0].server, ring[0].options
+    for node in ring:
+        node.server = old_server(LATEST)
+        node.options = [word for word in node.options if word not in HEIRS]
+    ring.start()[0].stop()
+    ring[0].server, ring[0].options = new
+    lose_two(ring.start())
+    await_members(ring)
+    assert_has_data(ring[2])
+    assert level(ring[0]) == HIGHEST_LEVEL - 1
 
 
 @pytest.mark.full

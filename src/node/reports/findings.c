@@ -3,11 +3,13 @@
 #include "base/memory.h"
 #include "cluster/diagnosis/diagnosis.h"
 #include "cluster/member/condition.h"
+#include "cluster/member/heirs.h"
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
 #include "cluster/replication/host/summary.h"
 #include "cluster/topology/gauges.h"
 #include "cluster/topology/topology.h"
+#include "cluster/topology/vote.h"
 #include "config/policy_name.h"
 #include "coord/quorum.h"
 #include "node/links/bus.h"
@@ -219,6 +221,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
 
     lock_take(ring_lock(ring));
     replicas = *ring_replicas(ring);
+    input->will_recover = !vote_has_majority(ring_members(ring)) &&
+                          heirs_replace_all(ring_members(ring));
     members = collect_members(ring, input);
     input->lacks_one_node =
         lacks_one_node(ring, members_layout(ring_members(ring)));

@@ -102,6 +102,7 @@ CASE(heirs, the_survivor_waits_ten_timeouts_and_keeps_its_keys)
     replace_two(sim);
     (void)sim_run_for(sim, WAIT_MS - 2000);
     cr_assert(!has_forced(sim, 0));
+    cr_assert(says(sim, 0, "KULA.STATUS", "await-recovery"));
     (void)sim_run_for(sim, 3000);
     cr_assert(has_forced(sim, 0));
     recovers_with_keys(sim, 3);

@@ -8,6 +8,8 @@
 enum {
     LOOK_MS = 50,
     RECOVERY_MS = 4000, /* for links to open again, and for gossip */
+    /* A log that could not make a large segment refuses growth for 5 s. */
+    LOG_RECOVERY_MS = 5500,
 };
 
 struct availability {
@@ -18,6 +20,7 @@ struct availability {
     uint64_t losses[SIM_NODES_MAX];     /* that `holders` reflects */
     uint32_t full;                      /* the nodes with full disks, as bits */
     int64_t filled_ms; /* when one of them last filled, or started */
+    int64_t freed_ms;  /* when a running node's disk last got space; or 0 */
     uint32_t *holders; /* owned; by slot, the nodes that have its data */
 };
 
@@ -193,6 +196,8 @@ look(struct availability *availability)
     }
     if (full & ~availability->full)
         availability->filled_ms = sim_now_ms(availability->sim);
+    if (availability->full & ~full & network.running)
+        availability->freed_ms = sim_now_ms(availability->sim);
     availability->full = full;
 }
 
@@ -258,6 +263,9 @@ availability_judge(struct availability *availability,
         return;
     /* A primary refuses writes until it has handed over. */
     if (is_misconf && command->sent_ms < availability->filled_ms + RECOVERY_MS)
+        return;
+    if (is_misconf && availability->freed_ms != 0 &&
+        command->sent_ms < availability->freed_ms + LOG_RECOVERY_MS)
         return;
     verdict_add(
         availability->verdict,

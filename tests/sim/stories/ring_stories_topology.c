@@ -405,6 +405,24 @@ CASE(topology, removal_finishes_although_values_were_lost)
     ends_with(sim, 3);
 }
 
+/* The map has two owners for each key, while its set still has three. */
+CASE(topology, transactions_go_on_while_a_change_waits_for_a_dead_owner)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+
+    sim_crash(sim, 3, true);
+    APPLIES(sim, 0, "FORCE REPLICAS 2");
+    (void)sim_run_for(sim, DETECTED_MS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line), "MSETNX a%u 1 b%u 1", i, i);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    sim_free(sim);
+}
+
 /* The new sets could not elect a primary, so the old ones must go on. */
 CASE(topology, a_smaller_write_quorum_waits_for_a_dead_owner)
 {

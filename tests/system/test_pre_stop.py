@@ -25,8 +25,24 @@ STAND_INS = {
 }
 
 
+def run_hook(folder, stand_ins, **env):
+    if not shutil.which("jq"):
+        pytest.skip("jq is not installed")
+    for name, text in {**STAND_INS, **stand_ins}.items():
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    for path in (TOP / "utils/helm/kula/files").iterdir():
+        (folder / path.name).write_text(path.read_text().replace(
+            "/etc/kula", ".").replace("/run/kula/api", "."))
+    (folder / "now").write_text("0")
+    (folder / "token").touch()
+    return run("sh", "pre-stop.sh", 0, 60, cwd=folder, env={
+        "PATH": f"{folder}:{os.environ['PATH']}", "POD_NAME": "kula-0",
+        "POD_NAMESPACE": "test", "KUBERNETES_SERVICE_HOST": "127.0.0.1",
+        "KUBERNETES_SERVICE_PORT": "0", **env})
+
+
 @pytest.mark.full
-@pytest.mark.skipif(not shutil.which("jq"), reason="jq is not installed")
 @pytest.mark.parametrize("http, code, status, outcome", [
     (503, 1, STATUS, WAITED),
     (503, 1, EMPTY, "no other node depends"),
@@ -37,20 +53,30 @@ STAND_INS = {
     (503, 4, {"error": "WRONGPASS"}, "cannot log in")])
 def test_only_a_lasting_cause_ends_the_wait(tmp_path, http, code, status,
                                             outcome):
-    for name, text in STAND_INS.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
-        (tmp_path / name).chmod(0o755)
-    for path in (TOP / "utils/helm/kula/files").iterdir():
-        (tmp_path / path.name).write_text(path.read_text().replace(
-            "/etc/kula", ".").replace("/run/kula/api", "."))
-    (tmp_path / "now").write_text("0")
-    (tmp_path / "token").touch()
-    hook = run("sh", "pre-stop.sh", 0, 60, cwd=tmp_path, env={
-        "PATH": f"{tmp_path}:{os.environ['PATH']}", "HTTP": str(http),
-        "CODE": str(code), "STATUS": json.dumps(status), "POD_NAME": "kula-0",
-        "POD_NAMESPACE": "test", "KUBERNETES_SERVICE_HOST": "127.0.0.1",
-        "KUBERNETES_SERVICE_PORT": "0"})
+    hook = run_hook(tmp_path, {}, HTTP=str(http), CODE=str(code),
+                    STATUS=json.dumps(status))
     assert outcome in hook.stdout.splitlines()[-1], hook.stdout + hook.stderr
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("health, verbs", [("down", ["remove 5", "leave"]),
+                                           ("up", ["leave"])])
+def test_a_silent_surplus_pod_delays_the_leaving(tmp_path, health, verbs):
+    """kula-4 never answers. From the second round, it has this `health`."""
+    for name, state in ("status0", "up"), ("status1", health):
+        (tmp_path / name).write_text(json.dumps({"replicas": 3, "nodes": [
+            {"name": f"kula-{i}", "number": i + 1, "role": "member",
+             "self": i == 3, "answers": i < 4,
+             "health": state if i == 4 else "up"} for i in range(5)]}))
+    hook = run_hook(tmp_path, {
+        "sleep": "now=$(cat now); echo $((now + 15 * $1)) >now",
+        "curl": """printf '{"spec": {"replicas": 3}}200'""",
+        "kula-ctl": """case $1 in
+            remove) echo $1 $2 >>verbs ;;
+            leave) echo $1 >>verbs; echo 99 >now ;;
+            *) cat status$(($(cat now) > 0)) ;;
+            esac"""}, POD_NAME="kula-3")
+    assert (tmp_path / "verbs").read_text().splitlines() == verbs, hook
 
 
 def test_maxclients_is_not_a_wrong_password(start_node):

@@ -11,6 +11,7 @@ set -u
 # The longest wait for a permit that will probably never be granted.
 HOPELESS_S=20
 began=$(date +%s)
+delay=$1
 ordinal=${POD_NAME##*-}
 stateful_set=${POD_NAME%-*}
 scale_path=/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$stateful_set/scale
@@ -73,14 +74,27 @@ leave() {
     fi
 }
 
-# A surplus pod that is down runs no hook, and would block the others' leaving.
+# list_surplus KEEP CONDITION: print the numbers of such members.
 # shellcheck disable=SC2016
+list_surplus() {
+    query --argjson keep "$1" --arg prefix "$stateful_set-" '.nodes[]
+        | select(.name | startswith($prefix))
+        | select((.name | ltrimstr($prefix) | tonumber?) >= $keep)
+        | select('"$2"') | .number'
+}
+
+# A surplus pod that is down runs no hook, and would block the others' leaving.
 remove_dead_surplus() {
-    dead=$(query --argjson keep "$1" --arg prefix "$stateful_set-" '.nodes[]
-        | select(.health == "down" and (.name | startswith($prefix)))
-        | select((.name | ltrimstr($prefix) | tonumber?) >= $keep) | .number')
+    dead=$(list_surplus "$1" '.health == "down"')
     # shellcheck disable=SC2086
     [ -z "$dead" ] || kula-ctl remove $dead --yes
+}
+
+# One that has just died is not down yet. If the others left first, nobody would
+# remove it.
+awaits_silent_surplus() {
+    ! has_waited $((delay + HOPELESS_S)) &&
+        [ -n "$(list_surplus "$1" '.answers == false and .health != "down"')" ]
 }
 
 # During an upgrade, the mounted configuration is meant for the next pod. So
@@ -94,7 +108,7 @@ scale_down() {
     keep=$(($1 > copies ? $1 : copies))
     if [ "$ordinal" -ge "$keep" ]; then
         remove_dead_surplus "$keep"
-        [ "$role" = leaving ] || leave "$1"
+        [ "$role" = leaving ] || awaits_silent_surplus "$keep" || leave "$1"
     elif [ "$members" -le "$keep" ]; then
         # The ring needs this node for its copies, so it stays a member.
         reserve
@@ -124,7 +138,7 @@ step() {
     fi
 }
 
-sleep "$1"
+sleep "$delay"
 until has_waited "$2"; do
     is_hopeless=false
     status=$(kula-ctl status --json 2>/dev/null)

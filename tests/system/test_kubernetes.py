@@ -89,13 +89,17 @@ class Cluster:
         return status.get("containerStatuses", [{}])[0]
 
     def lose(self, *names):
-        """End pods as the loss of their hosts would: they say no goodbye.
-        Return once the new pods run."""
-        old = {self.container(name)["containerID"] for name in names}
-        for container in old:
+        """End pods as the loss of their hosts would: they say no goodbye."""
+        for name in names:
+            container = self.container(name)["containerID"]
             self.machine.run(*CTR, "task", "kill", "--signal=SIGSTOP",
                              container.removeprefix("containerd://"))
-        self(f"kubectl delete pod --grace-period=1 {' '.join(names)}")
+        self.delete(names, "--grace-period=1")
+
+    def delete(self, names, options=""):
+        """kubectl's own wait can miss a pod that is replaced at once."""
+        old = {self.container(name)["containerID"] for name in names}
+        self(f"kubectl delete pod --wait=false {options} {' '.join(names)}")
         self.wait_for(lambda: all(
             row.get("started") and row["containerID"] not in old
             for row in map(self.container, names)), "the new pods")
@@ -205,7 +209,7 @@ def test_a_ring_file_through_its_life(cluster):
             cluster.upgrade(f"--reuse-values --set replicaCount={count}", count)
         written = sum(map(len, writers.acknowledged.values()))
         assert cluster.back_up() >= written
-        cluster("kubectl delete pods -l app=ring")
+        cluster.delete(["kula-0", "kula-1", "kula-2"])
         cluster.wait_healthy()
         writers.wait_for_progress()
         cluster.lose("kula-0", "kula-1", "kula-2")

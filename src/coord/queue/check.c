@@ -52,8 +52,8 @@ void
 queue_check_turn(const struct client_queue *queue)
 {
     for (const struct queue_item *item = queue->open; item; item = item->next) {
-        int carriers =
-            (item->batch != NULL) + (item->op != NULL) + (item->asked != NULL);
+        int carriers = (item->batch != NULL) + (item->op != NULL) +
+                       queue_item_is_at_holder(item);
 
         if (item->state == QUEUE_SENT) ASSERT_RULE(5, carriers == 1);
         if (item->state == QUEUE_WAITING)

@@ -45,5 +45,8 @@ void client_order_turn(struct coord *coord);
 bool client_order_accepts(struct queue_item *item,
                           const struct read_order *order,
                           const struct set_batch *batch);
+/* The same for a read of a run. If it returns false, nothing has changed. */
+bool client_order_accepts_ticket(const struct ticket *ticket,
+                                 struct position shown);
 
 #endif

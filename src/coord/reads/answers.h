@@ -7,8 +7,9 @@
  *       v       |
  *     returned <+      by the node, too early, overdue, or its link is lost
  *
- * A read has no effect, so it can be returned at any time. It then gets a batch
- * or an op, which deal with failures. A late answer finds no item.
+ * A read has no effect, so it can be returned at any time. It then is an item
+ * of its own, and gets a batch or an op, which deal with failures. A late
+ * answer finds no ticket.
  */
 #ifndef COORD_READS_ANSWERS_H
 #define COORD_READS_ANSWERS_H

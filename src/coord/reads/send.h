@@ -8,17 +8,33 @@
 
 enum { READ_CHECK_MS = 10 }; /* for overdue reads */
 
-/* Return true if the located call may go in READS. `item` was made of it. */
+/* Return true if the located call may go in READS, unless it must travel alone.
+ * `expected` is the size of its client's recent replies. */
 bool read_send_takes(const struct coord *coord, const struct cmd_call *call,
-                     const struct queue_item *item);
-/* Send such an item, or a part of one. */
+                     size_t expected);
+/* Send such a read of a run. */
+void read_send_ticket(struct coord *coord, struct coord_link *link,
+                      struct ticket *ticket);
+/* Send such an item of several keys, or a part of one. */
 void read_send_item(struct coord *coord, struct coord_link *link,
                     struct queue_item *item);
 /* Write the open frames to their links. */
 void read_send_all(struct coord *coord);
-/* Add an item to one of its link's lists, after `previous` unless it is empty.
+
+/* Add a ticket to one of its link's lists, after `previous` unless it is empty.
  */
-void read_send_list(struct coord *coord, struct read_list *list,
-                    struct queue_item *previous, struct queue_item *item);
+static inline void
+read_send_list(struct coord *coord, struct read_list *list,
+               struct ticket *previous, struct ticket *ticket)
+{
+    struct ticket **at =
+        list->count++ > 0 ? &previous->next_asked : &list->first;
+
+    if (coord->reads.unanswered++ == 0)
+        coord->reads.overdue_ms = coord_now(coord) + READ_CHECK_MS;
+    ticket->next_asked = *at;
+    *at = ticket;
+    if (ticket->next_asked == NULL) list->last = ticket;
+}
 
 #endif

@@ -16,6 +16,23 @@ coord_probe_ops_used(const struct coord *coord)
     return sum;
 }
 
+uint32_t
+coord_probe_items(const struct client *client)
+{
+    uint32_t count = 0;
+
+    for (const struct queue_item *item = client->ops->first; item != NULL;
+         item = item->next)
+        count++;
+    return count;
+}
+
+uint32_t
+coord_probe_reads_at_holders(const struct coord *coord)
+{
+    return coord->reads.unanswered;
+}
+
 void
 coord_probe_end_avoidance(struct coord *coord)
 {

@@ -11,6 +11,9 @@
 uint64_t coord_probe_ops_used(const struct coord *coord);
 /* Count the slots that some write in a set has locked. */
 uint32_t coord_probe_slots_written(const struct coord *coord);
+/* Count the items in a client's queue. */
+uint32_t coord_probe_items(const struct client *client);
+uint32_t coord_probe_reads_at_holders(const struct coord *coord);
 /* Let reads return to nodes that were slow. */
 void coord_probe_end_avoidance(struct coord *coord);
 

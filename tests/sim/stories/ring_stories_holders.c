@@ -7,6 +7,7 @@
 #include "sim/stories/coord_probe.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define OLD "$3\r\nold\r\n"
 #define NEW "$3\r\nnew\r\n"
@@ -256,4 +257,352 @@ CASE(holders, a_stalled_asker_does_not_blame_the_holder)
     hears(1, OLD);
     cr_expect(coord_stats(coord_of(asker))->hedged_reads == 0);
     sim_free(sim);
+}
+
+/* ---- Runs ---- */
+
+/* A client of the asker, whose commands arrive in one turn. */
+struct pipeline {
+    struct sim_conn *conn;
+    struct buf heard;
+};
+
+/* These keys hold their own names. The holder has "key" and "{key}2" too. */
+static char local_key[16], far_key[16];
+
+static uint32_t
+owner_in_rack(const char *key)
+{
+    uint32_t list[3], at = 0;
+
+    owners_of(sim, NODES, key, list);
+    while (list[at] % 3 != asker % 3)
+        at++;
+    return list[at];
+}
+
+static void
+find_key(char name[16], uint32_t owner)
+{
+    uint32_t number = 10;
+    char line[64];
+
+    do {
+        (void)snprintf(name, 16, "k%u", number++);
+    } while (owner_in_rack(name) != owner);
+    (void)snprintf(line, sizeof(line), "SET %s %s", name, name);
+    SAYS(sim, 0, line, "+OK\r\n");
+    (void)snprintf(line, sizeof(line), "GET %s", name);
+    earn_leases(line);
+}
+
+static void
+begin_pipeline(struct pipeline *client, uint64_t seed)
+{
+    begin(seed);
+    find_key(local_key, asker);
+    find_key(far_key, holder);
+    earn_leases("GET key");
+    *client = (struct pipeline){0};
+    client->conn = sim_connect(sim, asker, 0, &client->heard, NULL, collect);
+    sim_send_together(sim, true);
+}
+
+/* In commands and replies, @ stands for the local key and # for the far one. */
+static void
+expand(struct buf *out, const char *text, uint32_t times)
+{
+    for (uint32_t i = 0; i < times; i++) {
+        for (const char *at = text; *at != '\0'; at++) {
+            if (*at == '@' || *at == '#') {
+                buf_must_printf(out, "%s", *at == '@' ? local_key : far_key);
+            } else {
+                buf_must_add(out, at, 1);
+            }
+        }
+    }
+}
+
+static void
+sends(struct pipeline *client, const char *lines, uint32_t times)
+{
+    struct buf commands = {0};
+
+    expand(&commands, lines, times);
+    sim_to_arrays(&commands);
+    sim_send(sim, client->conn, buf_bytes(&commands));
+    (void)sim_run_for(sim, 1);
+    buf_deinit(&commands);
+}
+
+static void
+receives_bytes(struct pipeline *client, struct buf *expected)
+{
+    for (uint32_t i = 0; i < 5000 && client->heard.used < expected->used; i++)
+        (void)sim_run_for(sim, 1);
+    cr_assert(bytes_equal(buf_bytes(&client->heard), buf_bytes(expected)),
+              "%.*s", (int)min_u64(client->heard.used, 200),
+              client->heard.data);
+    client->heard.used = 0;
+    buf_deinit(expected);
+}
+
+static void
+receives(struct pipeline *client, const char *replies, uint32_t times)
+{
+    struct buf expected = {0};
+
+    expand(&expected, replies, times);
+    receives_bytes(client, &expected);
+}
+
+static void
+end_pipeline(struct pipeline *client)
+{
+    if (client->conn != NULL) sim_disconnect(sim, client->conn);
+    buf_deinit(&client->heard);
+    sim_free(sim);
+}
+
+static uint32_t
+items_of(const struct pipeline *client)
+{
+    return coord_probe_items(&sim_session(client->conn)->client);
+}
+
+#define LOCAL "$3\r\n@\r\n"
+#define FAR "$3\r\n#\r\n"
+
+CASE(holders, reads_and_local_replies_share_one_item)
+{
+    struct pipeline client;
+
+    begin_pipeline(&client, 8240);
+    sim_slow(sim, asker, holder, 10);
+    sends(&client, "GET key\r\nGET @\r\nPING\r\nSTRLEN #\r\nGET #\r\n", 10);
+    cr_expect(eq(u32, items_of(&client), 1));
+    receives(&client, OLD LOCAL "+PONG\r\n:3\r\n" FAR, 10);
+    end_pipeline(&client);
+}
+
+/* Many threads share the connection, so it never waits for its replies. */
+CASE(holders, reads_leave_behind_unanswered_runs)
+{
+    struct pipeline client;
+
+    begin_pipeline(&client, 8241);
+    sim_slow(sim, holder, asker, 20);
+    sends(&client, "GET key\r\nGET #\r\n", 40);
+    for (uint32_t i = 0; i < 10; i++)
+        sends(&client, "GET key\r\nGET #\r\n", 1);
+    cr_expect(client.heard.used == 0);
+    cr_expect(eq(u32, coord_probe_reads_at_holders(coord_of(asker)), 100));
+    receives(&client, OLD FAR, 50);
+    end_pipeline(&client);
+}
+
+CASE(holders, a_run_keeps_its_order_with_writes_and_locks)
+{
+    struct pipeline client;
+
+    begin_pipeline(&client, 8242);
+    sim_slow(sim, asker, holder, 20);
+    sends(&client, "GET #\r\nGET key\r\nSET key new\r\nGET key\r\n", 1);
+    receives(&client, FAR OLD "+OK\r\n" NEW, 1);
+    /* The DEL may release a lock, so the read must not see a later write. */
+    earn_leases("GET key");
+    sends(&client, "GET key\r\nDEL @\r\n", 1);
+    (void)sim_run_for(sim, 12);
+    cr_expect(coord_is_writing(&sim_session(client.conn)->client));
+    receives(&client, NEW ":1\r\n", 1);
+    /* The read must see a write that comes before the lock. */
+    sends(&client, "SET @ me NX\r\nGET key\r\n", 1);
+    cr_expect(eq(u32, coord_probe_reads_at_holders(coord_of(asker)), 0));
+    receives(&client, "+OK\r\n" NEW, 1);
+    end_pipeline(&client);
+}
+
+static void
+add_large(struct buf *replies, uint32_t size)
+{
+    buf_must_printf(replies, "$%u\r\nold", size);
+    buf_must_reserve(replies, size);
+    memset(replies->data + replies->used, 0, size - 4);
+    replies->used += size - 4;
+    buf_must_printf(replies, "x\r\n");
+}
+
+/* By size, the replies overflow the run, are postponed, or are returned. */
+CASE(holders, large_replies_leave_their_run)
+{
+    static const uint32_t sizes[] = {30000, 100000, 2000000};
+
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+        struct buf expected = {0};
+        struct pipeline client;
+        char line[64];
+
+        begin_pipeline(&client, 8243);
+        (void)snprintf(line, sizeof(line), "SETRANGE key %u x", sizes[i] - 1);
+        (void)sim_call(sim, owners[0], line);
+        earn_leases("STRLEN key");
+        sends(&client, "GET #\r\nGET @\r\nGET key\r\nPING\r\nGET #\r\n", 4);
+        for (uint32_t k = 0; k < 4; k++) {
+            expand(&expected, FAR LOCAL, 1);
+            add_large(&expected, sizes[i]);
+            expand(&expected, "+PONG\r\n" FAR, 1);
+        }
+        receives_bytes(&client, &expected);
+        end_pipeline(&client);
+    }
+}
+
+CASE(holders, a_run_survives_a_silent_or_lost_holder)
+{
+    for (uint32_t fault = 0; fault < 4; fault++) {
+        struct pipeline client;
+        uint64_t retries;
+
+        begin_pipeline(&client, 8244);
+        retries = coord_stats(coord_of(asker))->retries;
+        sim_pause(sim, holder, sim_now_ms(sim) + 300);
+        sends(&client, "GET key\r\nGET @\r\nGET #\r\nSTRLEN key\r\n", 3);
+        if (fault % 2 == 1) sim_reset_between(sim, asker, holder);
+        if (fault < 2) {
+            receives(&client, OLD LOCAL FAR ":3\r\n", 3);
+        } else {
+            sim_disconnect(sim, client.conn);
+            client.conn = NULL;
+        }
+        (void)sim_run_for(sim, 1000);
+        cr_expect(coord_stats(coord_of(asker))->retries >= retries + 9);
+        cr_expect(coord_is_idle(coord_of(asker)));
+        end_pipeline(&client);
+    }
+}
+
+CASE(holders, each_read_of_a_run_is_counted_and_can_be_silent)
+{
+    struct pipeline client;
+
+    begin_pipeline(&client, 8245);
+    SAYS(sim, asker, "CONFIG RESETSTAT", "+OK\r\n");
+    sends(&client,
+          "CLIENT REPLY SKIP\r\nGET #\r\nGET key\r\nLLEN key\r\nSTRLEN #\r\n",
+          1);
+    receives(&client,
+             OLD "-WRONGTYPE Operation against a key holding the wrong kind of "
+                 "value\r\n:3\r\n",
+             1);
+    cr_expect(strstr(sim_call(sim, asker, "INFO commandstats"),
+                     "cmdstat_get:calls=2,") != NULL);
+    cr_expect(strstr(sim_call(sim, asker, "INFO commandstats"),
+                     "cmdstat_strlen:calls=1,") != NULL);
+    cr_expect(strstr(sim_call(sim, asker, "INFO errorstats"),
+                     "errorstat_WRONGTYPE:count=1\r") != NULL);
+    end_pipeline(&client);
+}
+
+enum { COUNTERS = 12, COUNTER_SPAN = 1000000, COMMANDS = 80 };
+
+/* A counter's value names its key, and grows with each write. */
+static void
+check_counters(struct bytes heard, const uint32_t *commands, uint64_t *least)
+{
+    for (uint32_t i = 0; i < COMMANDS; i++) {
+        const char *reply = heard.data;
+        uint32_t key = commands[i] % COUNTERS;
+        size_t size = sim_reply_size(heard);
+        uint64_t value;
+
+        cr_assert(size > 0 && *reply != '-', "command %u: %.40s", i, reply);
+        value = strtoull(reply + (*reply == ':' ? 1 : strcspn(reply, "\n")),
+                         NULL, 10);
+        cr_assert(value / COUNTER_SPAN == key &&
+                      value >= least[key] + (commands[i] >= COUNTERS),
+                  "command %u: %.40s", i, reply);
+        least[key] = value;
+        heard = bytes_of(reply + size, heard.size - size);
+    }
+}
+
+static uint32_t
+roll(uint32_t below)
+{
+    return (uint32_t)rng_below(sim_rng(sim), below);
+}
+
+static void
+disturb_reads(void)
+{
+    uint32_t other = (asker + 1 + roll(NODES - 1)) % NODES;
+
+    switch (roll(24)) {
+    case 0: coord_probe_make_overdue(coord_of(asker)); break;
+    case 1: sim_reset_between(sim, asker, other); break;
+    case 2: sim_pause(sim, other, sim_now_ms(sim) + roll(80)); break;
+    case 3: sim_slow(sim, other, asker, 1 + roll(8)); break;
+    default: coord_probe_end_avoidance(coord_of(asker));
+    }
+}
+
+/* Without racks, a run's reads go to several holders. Another client's writes
+ * make those postpone some. */
+static void
+run_random_pipeline(struct pipeline *client, uint64_t *least)
+{
+    uint32_t commands[COMMANDS];
+    struct buf lines = {0};
+    char line[32];
+
+    for (uint32_t i = 0; i < COMMANDS; i++) {
+        commands[i] = roll(COUNTERS) + (roll(40) == 0 ? COUNTERS : 0);
+        buf_must_printf(&lines, "%s c%u\r\n",
+                        commands[i] < COUNTERS ? "GET" : "INCR",
+                        commands[i] % COUNTERS);
+        if (roll(20) != 0 && i + 1 < COMMANDS) continue;
+        (void)snprintf(line, sizeof(line), "INCR c%u\r\n", roll(COUNTERS));
+        sim_say(sim, (asker + 1) % NODES, 0, line);
+        buf_must_add(&lines, "", 1);
+        sends(client, lines.data, 1);
+        lines.used = 0;
+        disturb_reads();
+    }
+    for (size_t at = 0, left = COMMANDS, waited = 0; left > 0;) {
+        size_t size = sim_reply_size(buf_rest(&client->heard, at));
+
+        at += size;
+        left -= size > 0;
+        if (size == 0) cr_assert(sim_run_for(sim, 1) && ++waited < 10000);
+    }
+    buf_must_add(&client->heard, "", 1);
+    check_counters(buf_bytes(&client->heard), commands, least);
+    client->heard.used = 0;
+    buf_deinit(&lines);
+}
+
+CASE(holders, random_pipelines_keep_the_order_of_each_key)
+{
+    static const struct sim_ring ring = {.replicas = 3, .net_delay_ms = 1};
+    const char *seeds = getenv("SIM_SEEDS");
+
+    for (uint64_t seed = 0; seed < (seeds ? strtoull(seeds, NULL, 10) : 2);
+         seed++) {
+        uint64_t least[COUNTERS] = {0};
+        struct pipeline client = {0};
+        char line[48];
+
+        sim = ring_of(&ring, NODES, 8250 + seed);
+        asker = (uint32_t)(seed % NODES);
+        for (uint32_t i = 0; i < COUNTERS; i++) {
+            (void)snprintf(line, sizeof(line), "SET c%u %u", i,
+                           i * COUNTER_SPAN);
+            SAYS(sim, 0, line, "+OK\r\n");
+        }
+        client.conn = sim_connect(sim, asker, 0, &client.heard, NULL, collect);
+        sim_send_together(sim, true);
+        for (uint32_t i = 0; i < 60; i++)
+            run_random_pipeline(&client, least);
+        end_pipeline(&client);
+    }
 }

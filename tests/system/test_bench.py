@@ -127,7 +127,7 @@ def test_cluster_clients_write_each_slot_at_its_master(virtual_cores):
 @pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
 def test_leases_hold_under_callgrind(virtual_cores):
     output = bench("instructions", "--nodes", 3, "--cases", "get1")
-    _, instructions, packets, leased = row(output, "Lone GET")
+    _, instructions, packets, _, leased = row(output, "Lone GET")
     assert leased == "100.0%" and float(packets) < 0.01
     assert int(instructions) > 1000  # the server's, not just the library's
 

@@ -38,8 +38,11 @@ class Load(NamedTuple):
 GET, SET = "GET KEY", "SET KEY VALUE"
 LOADS = {
     "get": Load("GET, pipeline 16", 1, 16, {"read": GET}),
+    "get256": Load("GET, pipeline 256", 1, 256, {"read": GET}),
     "get1": Load("Lone GET", 1, 1, {"read": GET}),
     "mget": Load("MGET of 20", 20, 1, {"read": "MGET KEY" + " OTHER" * 19}),
+    "mset": Load("MSET of 5", 5, 1,
+                 {"command": "MSET KEY VALUE" + " OTHER VALUE" * 4}),
     "hot": Load("GET, half on one key", 1, 16, {"read": GET, "hot": 50}),
     "mix": Load("Lone, 90 % GET", 1, 1, {"read": f"9 {GET}", "command": SET}),
     "mix16": Load("90 % GET, pipeline 16", 1, 16,
@@ -126,13 +129,13 @@ class Machine:
 
     def spawn_ring(self, command: Sequence[str], ports: list[int],
                    cluster_ports: Sequence[int] = (),
-                   tracer: Sequence[str] = ()) -> Servers:
-        """Start a node for each port, in three racks. Those of the first rack
-        run under `tracer`."""
+                   tracer: Sequence[str] = (), trace_every: int = 1) -> Servers:
+        """Start a node for each port, in three racks. One in `trace_every`
+        runs under `tracer`."""
         seeds = [f"127.0.0.1:{port + bench.BUS_ABOVE}" for port in ports]
         nodes = []
         for number, port in enumerate(ports):
-            words = [*(() if number % RACKS else tracer), *command,
+            words = [*(() if number % trace_every else tracer), *command,
                      "--maxmemory", "1gb"]
             if len(ports) > 1:
                 words += ["--rack", f"r{number % RACKS}",

@@ -105,7 +105,7 @@ load_4(const char *from)
     return value;
 }
 
-static inline struct folded
+static ALWAYS_INLINE struct folded
 fold(struct bytes name, uint32_t parent)
 {
     const uint64_t bit_5 = 0x2020202020202020u;
@@ -147,6 +147,13 @@ last_word(const char *name)
     return bar != NULL ? bar + 1 : name;
 }
 
+static inline bool
+is_named(const struct name_entry *entry, const struct folded *name)
+{
+    return entry->name.first == name->first && entry->name.last == name->last &&
+           entry->name.shape == name->shape;
+}
+
 static inline const struct cmd_spec *
 find_word(struct bytes word, uint32_t parent)
 {
@@ -157,10 +164,7 @@ find_word(struct bytes word, uint32_t parent)
         const struct name_entry *entry = &table.names[i];
 
         if (entry->spec == NULL) return NULL;
-        if (entry->name.first != name.first || entry->name.last != name.last ||
-            entry->name.shape != name.shape) {
-            continue;
-        }
+        if (!is_named(entry, &name)) continue;
         /* Nodes send their internal commands in lower case. */
         if (LIKELY(entry->is_plain) ||
             (parent == 0 && bytes_equal(word, bytes_str(entry->spec->name))) ||
@@ -270,8 +274,8 @@ cmd_at(uint32_t index)
     return &table.rows[index];
 }
 
-const struct cmd_spec *
-cmd_find(const struct bytes *args, uint32_t arg_count)
+static NOINLINE const struct cmd_spec *
+find_slowly(const struct bytes *args, uint32_t arg_count)
 {
     const struct cmd_spec *spec = find_word(args[0], 0), *sub;
 
@@ -279,6 +283,19 @@ cmd_find(const struct bytes *args, uint32_t arg_count)
     if (arg_count < 2) return spec;
     sub = find_word(args[1], spec->index + 1);
     return sub != NULL ? sub : spec;
+}
+
+/* The common commands were added first, so the first probe finds them. */
+const struct cmd_spec *
+cmd_find(const struct bytes *args, uint32_t arg_count)
+{
+    struct folded name = fold(args[0], 0);
+    const struct name_entry *entry = &table.names[name_place(&name)];
+
+    if (LIKELY(entry->is_plain && is_named(entry, &name) &&
+               !(entry->spec->flags & CMD_SUBCOMMANDS)))
+        return entry->spec;
+    return find_slowly(args, arg_count);
 }
 
 const struct cmd_spec *

@@ -65,10 +65,27 @@ uint32_t quorum_surviving_electors(const struct coord *coord,
  * that waiting is pointless. */
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
 
+/* For quorum_allows_lease(), if the connection, a prefix or R may decide. */
+bool quorum_is_leasable(const struct coord *coord, const struct cmd_call *call);
+
 /* Return true if a lease may replace the round of a located read. It may not in
  * strict mode, with an explicit R above 1 or scope each, or for a transaction.
  * An R of 1 that need not see every commit has no round to replace. */
-bool quorum_allows_lease(const struct coord *coord,
-                         const struct cmd_call *call);
+static inline bool
+quorum_allows_lease(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct quorum *own = &call->client->quorum;
+    const struct ring_view *view = coord->view;
+
+    if (view->lease_ms == 0 || op_is_watching(call) || op_needs_round(call) ||
+        ((call->spec->flags & CMD_INTERNAL) &&
+         call->spec->route != CMD_ROUTE_BATCH))
+        return false;
+    if (UNLIKELY((own->r | own->mode | own->scope) != 0 ||
+                 coord->env->shared->prefixes != NULL ||
+                 view->read_quorum == 1))
+        return quorum_is_leasable(coord, call);
+    return !view->is_strict && view->scope != SCOPE_EACH;
+}
 
 #endif

@@ -34,6 +34,9 @@ void client_order_note_started(const struct cmd_call *call);
  * effect ahead of them, without an item. */
 bool client_order_lets_run(const struct coord *coord,
                            const struct cmd_call *call);
+/* Return true if a located read has joined a run (read_run.h), and has left for
+ * the holder of a lease. */
+bool client_order_forward_read(struct coord *coord, struct cmd_call *call);
 /* Queue a client's located call. Return false if the caller is to start it now.
  * If it has keys in a ring, routing->op then carries its item. */
 bool client_order_take(struct coord *coord, struct routing *routing,

@@ -6,40 +6,9 @@
 
 #include "coord/queue/batch.h"
 #include "coord/queue/ranking.h"
-#include "coord/quorum.h"
 #include "redis/command/seen_siblings.h"
 
-enum { RUN_READS_MAX = 64 };
-
-static inline bool
-is_silent(const struct client *client)
-{
-    return (client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP)) != 0;
-}
-
-/* A run is of one turn, so that later reads do not hold up its replies. A
- * command that changes the connection has waited for an empty queue. */
-static inline bool
-may_join(const struct coord *coord, const struct queue_item *run,
-         const struct cmd_call *call)
-{
-    struct quorum quorum;
-
-    if (run->run.open == 0 || run->run.count == RUN_READS_MAX ||
-        run->turn != coord->items.turn ||
-        run->began_us != coord->env->wall_us ||
-        run->is_silent != is_silent(call->client) ||
-        run->data.used + (run->run.count + 1U) * call->client->op_largest >
-            QUEUE_RUN_BYTES / 2)
-        return false;
-    ASSERT_SLOW(run->kind.db == call->client->db &&
-                run->kind.proto == call->client->proto);
-    if (LIKELY(coord->env->shared->prefixes == NULL)) return true;
-    quorum = quorum_of_call(coord, call);
-    return memcmp(&quorum, &run->kind.quorum, sizeof(quorum)) == 0;
-}
-
-static struct queue_item *
+static NOINLINE struct queue_item *
 begin_run(struct coord *coord, const struct cmd_call *call, uint32_t slot)
 {
     struct queue_item *run = queue_item_new_run(coord);
@@ -49,7 +18,7 @@ begin_run(struct coord *coord, const struct cmd_call *call, uint32_t slot)
     run->kind = batch_kind_of(coord, call);
     run->kind.set = sets_id(coord->ordered.sets, slot);
     run->began_us = coord->env->wall_us;
-    run->is_silent = is_silent(call->client);
+    run->is_silent = read_run_is_silent(call->client);
     run->state = QUEUE_SENT;
     run->turn = coord->items.turn;
     queue_item_append(coord, run, call->client);
@@ -65,16 +34,15 @@ put_ticket(struct queue_item *run, struct ticket *ticket)
 }
 
 struct ticket *
-read_run_add(struct coord *coord, const struct cmd_call *call,
-             const struct store_key *key)
+read_run_add(struct coord *coord, struct queue_item *run,
+             const struct cmd_call *call, const struct store_key *key)
 {
     struct ticket *ticket = queue_item_new_ticket(coord);
-    struct client *client = call->client;
-    struct queue_item *run;
 
     ASSERT_SLOW(call->spec->rank == RANK_OTHER);
-    if (client->ops != NULL && may_join(coord, client->ops->last, call)) {
-        run = client->ops->last;
+    if (run != NULL) {
+        ASSERT_SLOW(run->kind.db == call->client->db &&
+                    run->kind.proto == call->client->proto);
         queue_item_count_command(coord, run->queue);
     } else {
         run = begin_run(coord, call, key->slot);
@@ -91,7 +59,7 @@ read_run_add(struct coord *coord, const struct cmd_call *call,
     ticket->text_at = (uint32_t)run->data.used;
     ticket->text_size = 0;
     ticket->size = ticket->text_at - ticket->at;
-    client->op_bytes += ticket->size;
+    call->client->op_bytes += ticket->size;
     return ticket;
 }
 

@@ -48,7 +48,9 @@ buf_add(struct buf *buf, const void *data, size_t size)
 void
 buf_must_grow(struct buf *buf, size_t more)
 {
-    if (buf_reserve(buf, more) != ERR_OK) abort();
+    if (buf_reserve(buf, more) == ERR_OK) return;
+    fprintf(stderr, "out of memory: %zu more bytes asked for\n", more);
+    abort();
 }
 
 void

@@ -3,7 +3,10 @@
 #include "base/err.h"
 #include "support/case.h"
 
+#include <stdint.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 CASE(buf, an_empty_one_needs_no_memory)
 {
@@ -123,5 +126,29 @@ CASE(buf, it_can_be_used_again_after_deinit)
     buf_must_add(&buf, "second", 6);
     cr_expect(bytes_equal(buf_bytes(&buf), BYTES_LIT("second")));
     buf_deinit(&buf);
+    buf_deinit(&buf);
+}
+
+CASE(buf, a_failed_growth_says_why_the_process_ends)
+{
+    struct buf buf = {0};
+    char text[80] = "";
+    int ends[2], status;
+    pid_t child;
+
+    buf_must_add(&buf, "a", 1);
+    cr_assert(pipe(ends) == 0);
+    child = fork();
+    cr_assert(child >= 0);
+    if (child == 0) {
+        dup2(ends[1], STDERR_FILENO);
+        buf_must_grow(&buf, SIZE_MAX);
+        _exit(0);
+    }
+    close(ends[1]);
+    cr_expect(waitpid(child, &status, 0) == child && status != 0);
+    cr_expect(read(ends[0], text, sizeof text - 1) > 0);
+    cr_expect(strstr(text, "out of memory") != NULL);
+    close(ends[0]);
     buf_deinit(&buf);
 }

@@ -40,6 +40,10 @@ def check(ring):
     await_no_alarm(lambda: ring[0].ctl("status", "--json").stdout)
 
 
+def is_upgrade_pending(node):
+    return json.loads(node.ctl("status", "--json").stdout)["upgrade_pending"]
+
+
 def restart_in_turn(ring, is_upgrade):
     for node in ring:
         node.server = old_server(LATEST) if is_upgrade else SERVER
@@ -51,9 +55,11 @@ def restart_in_turn(ring, is_upgrade):
         node.server = SERVER
         ring.start()
     check(ring)
+    assert is_upgrade_pending(ring[0]) == is_upgrade
     if is_upgrade:
         assert ring[0].ctl("upgrade", "finalize", "--yes").returncode == 0
         check(ring)
+        assert not is_upgrade_pending(ring[0])
 
 
 def configure(ring, text, folder):

@@ -84,6 +84,15 @@ put_replicas(const redisReply *first, struct buf *out)
     buf_must_printf(out, "%s.\n", note);
 }
 
+static bool
+is_upgrade_pending(const struct status *status)
+{
+    /* A node without a ring has no level yet. */
+    return !value_bool(status->gather.status, "loading") &&
+           value_int(status->feature, "level") <
+               value_int(status->feature, "supported");
+}
+
 static void
 put_quorums(const struct status *status, struct buf *out)
 {
@@ -103,10 +112,7 @@ put_quorums(const struct status *status, struct buf *out)
         (long long)min_u64(copies, (uint64_t)value_int(first, "write_quorum")),
         value_text(first, "quorum_mode"));
     put_replicas(first, out);
-    /* A node without a ring has no level yet. */
-    if (!value_bool(first, "loading") &&
-        value_int(status->feature, "level") <
-            value_int(status->feature, "supported"))
+    if (is_upgrade_pending(status))
         buf_must_printf(
             out,
             "An upgrade is not finalized; see 'kula-ctl upgrade status'\n");
@@ -372,6 +378,7 @@ write_json(const struct status *status, struct buf *out)
     json_bool(&json, "healthy", status->verdict.problem_count == 0);
     json_bool(&json, "degraded", status->verdict.is_degraded);
     json_bool(&json, "single_view", status->is_outside);
+    json_bool(&json, "upgrade_pending", is_upgrade_pending(status));
     json_text(&json, "ring", value_text(first, "name"));
     json_bool(&json, "enabled", value_bool(first, "enabled"));
     for (i = 0; i < ARRAY_LEN(numbers); i++)

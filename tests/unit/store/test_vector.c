@@ -1,6 +1,7 @@
 /* Which writes have seen which, kept with the value; and what is a conflict. */
 #include "base/buf.h"
 #include "ring.h"
+#include "storage/store/write_context.h"
 #include "support/case.h"
 
 #include <stdio.h>
@@ -211,6 +212,29 @@ CASE(vector_store, a_hot_key_forgets_old_writers_unless_it_keeps_siblings)
 {
     write_hot_key(false, "2@60001");
     write_hot_key(true, "2@60001 1@0");
+}
+
+/* Siblings are turned on between a cut-off node's delete and its merge. */
+CASE(vector_store, a_provisional_delete_still_covers_an_old_value)
+{
+    const int64_t later = WALL + 60000;
+    struct store *a = ring_store(1, 1), *b = ring_store(1, 2);
+    struct store_key key = make_key(b, 0, "k");
+    struct write_context context = {.is_provisional = true};
+
+    put_text(a, "k", "one", WALL);
+    copy_key(a, b, "k", WALL, NULL);
+    all_have_until(b, WALL + 10);
+    store_set_purge_bound(b, stamp_next(STAMP_NEVER, WALL + 10, 0));
+    store_set_write_context(b, 0, &context);
+    cr_assert(store_delete(b, &key, later));
+    store_set_write_context(b, 0, NULL);
+    store_keep_siblings(a, true);
+    copy_key(b, a, "k", later, NULL);
+    cr_expect(text_is(a, "k", NULL, later));
+    write_context_deinit(&context);
+    store_free(a);
+    store_free(b);
 }
 
 CASE(vector_store, a_write_that_has_seen_the_other_is_no_conflict)

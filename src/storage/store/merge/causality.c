@@ -8,15 +8,18 @@
 #include "storage/version/counter.h"
 
 /* No conflict is counted below the horizon, so only siblings need such entries.
- * A key that is written often would inherit them for ever. */
+ * A key that is written often would inherit them for ever. A provisional write
+ * keeps them, since the key may keep siblings by the time that it is merged. */
 static void
 drop_old_entries(const struct store *store, uint32_t slot,
                  const struct object *object, int64_t wall_ms,
                  struct vector *room)
 {
     const struct store_key key = {.name = object_key(object)};
+    const struct write_context *context = store->ring->slots[slot].context;
 
     if (room->count == 0 || store_keeps_siblings(store, &key)) return;
+    if (context != NULL && context->is_provisional) return;
     for (uint32_t i = room->count; i-- > 0;) {
         struct stamp entry = vector_at(vector_bytes(room), i);
 

@@ -197,6 +197,17 @@ def test_a_primary_spares_a_follower_with_a_smaller_container(make_ring):
 
 
 @pytest.mark.full
+def test_a_logged_collection_needs_one_more_copy(make_ring):
+    ring, value = make_ring(3, "--appendonly", "yes"), os.urandom(37 * MIB)
+    for node in ring:
+        confine(node)
+    for node in ring.start():
+        assert attempt(node, "RPUSH", "list", value)
+    assert max(map(peak, ring)) < LIMIT
+    assert attempt(ring[0], "RPUSH", "list", value[:25 * MIB]) is None
+
+
+@pytest.mark.full
 def test_a_large_write_does_not_wait_for_a_frozen_follower(full_ring):
     value = os.urandom(4 * MIB)
     full_ring[2].pause()

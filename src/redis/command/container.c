@@ -149,12 +149,19 @@ container_admit(struct cmd_env *env, uint64_t more, uint64_t entry_bytes)
     return !env->has_refused_large;
 }
 
+/* With a commit log, each owner also builds a collection's change for that. */
 bool
 container_admit_call(const struct cmd_call *call, uint64_t bytes)
 {
-    uint64_t copies;
+    struct cmd_env *env = call->env;
+    uint64_t copies, logged;
 
     if (bytes <= CONTAINER_LARGE) return true;
-    copies = container_copies_of(call->spec) + (call->env->router != NULL);
-    return container_admit(call->env, copies * bytes, bytes);
+    copies = container_copies_of(call->spec);
+    logged = copies > 1 && (call->spec->flags & CMD_DENYOOM) &&
+                     env->shared->log != NULL
+                 ? bytes
+                 : 0;
+    copies += env->router != NULL;
+    return container_admit(env, copies * bytes + logged, bytes + logged);
 }

@@ -57,7 +57,7 @@ static const struct column {
     [AGE_COUNTER_BYTES] = {"counter_bytes"},
     [AGE_REPORT_BYTES] = {"report_bytes"},
     [AGE_ROWS] = {"member_rows", BOUNDED, 280, 20},
-    [AGE_MEMBERS_FILE] = {"members_file_bytes", BOUNDED, 16 * KB, 4 * KB},
+    [AGE_MEMBERS_FILE] = {"members_file_bytes", BOUNDED, 16 * KB, KB / 2},
     [AGE_CATALOG_FILE] = {"catalog_file_bytes", BOUNDED, 192 * KB, 16 * KB},
     [AGE_LOG_FILES] = {"log_file_bytes", BOUNDED, 3 * MB / 2, MB / 2},
     [AGE_HEAP] = {"heap_bytes", BOUNDED, 10 * MB, MB},

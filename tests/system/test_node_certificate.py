@@ -240,6 +240,31 @@ def test_status_warns_of_users_and_seeds_that_left_the_file(
     wait_for(lambda: "Only one member is in ring-seeds" in warnings(third))
 
 
+@pytest.mark.ci
+def test_stale_dns_does_not_make_a_services_seed_outdated(file, make_ring):
+    ring = make_ring(2)
+    hosts = Hosts(ring[0], NAME)
+    file.edit("server-view .*", "server-view node")
+    seeds = [f"{NAME}:{node.bus_port}" for node in ring]
+    for index, node in enumerate(ring):
+        file.equip(node).options += ["--ring-seeds", "", "--ring-seeds", *seeds,
+                                     "--announce-address", f"p{index}.{NAME}"]
+    for address in "127.0.0.1", "127.0.0.9":
+        hosts.path.write_text(f"{address} {NAME}\n127.0.0.1 p0.{NAME}\n"
+                              f"127.0.0.1 p1.{NAME}\n")
+        for node in ring:
+            node.start(wait=False, env=hosts.env)
+        status = run(CTL, "-p", ring[0].port, *ring[0].ctl_options, "status",
+                     "--nodes", 2, f"--wait={TIMEOUT}", env=hosts.env)
+        assert status.returncode == 0, status.stdout + status.stderr
+        # This finding shows that the node has looked for mistakes again.
+        ring[0].call("CONFIG", "SET", "tls-names", f"{NAME} a,{address}")
+        wait_for(lambda: f"omits a,{address}" in ring[0].log())
+        assert "is in ring-seeds" not in ring[0].log()
+        for node in ring:
+            node.stop()
+
+
 @pytest.mark.parametrize("step", [
     pytest.param(50, marks=pytest.mark.ci),
     pytest.param(1, marks=pytest.mark.release)])

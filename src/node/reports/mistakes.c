@@ -641,6 +641,16 @@ has_ring_file(const struct mistakes *all)
                                 SETTING_RING_FILE);
 }
 
+/* A pod's name is below that of its headless Service. The Service lists the
+ * pod, even while a DNS cache still has the addresses of earlier pods. */
+static bool
+is_pod_of(const char *pod, const char *service)
+{
+    const char *dot = strchr(pod, '.');
+
+    return dot != NULL && strcmp(dot + 1, service) == 0;
+}
+
 static bool
 is_seed(const struct worker *worker, const struct member_view *view)
 {
@@ -648,10 +658,12 @@ is_seed(const struct worker *worker, const struct member_view *view)
 
     for (uint32_t i = 0; i < worker->bus->seed_count; i++) {
         const struct bus_seed *seed = &worker->bus->seeds[i];
+        struct label listed = seed_address(worker, i);
 
         if ((seed->is_self && view->is_self) ||
             (seed->is_known && node_id_equal(&seed->id, &view->id)) ||
-            strcmp(seed_address(worker, i).text, address.text) == 0)
+            strcmp(listed.text, address.text) == 0 ||
+            is_pod_of(address.text, listed.text))
             return true;
     }
     return false;

@@ -291,6 +291,7 @@ def test_a_release_cannot_gain_or_lose_its_ring_file(installer, first, second,
     ("copies=3", "evicts keys (allkeys-lru)"),
     ("config=maxmemory-policy noeviction", "refuses writes"),
     ("recommendedSettings=false", "need recommendedSettings=true"),
+    ("config=requirepass hunter2", "WARNING: config has a password"),
     ("ringSecret=absent", "WARNING: The pods cannot start"),
     ("resources.limits.memory=1.5Gi", "WARNING: The memory request"),
     ("resources.limits.memory=1024Mi", "evicts keys"),
@@ -312,6 +313,19 @@ def test_the_notes_read_the_ring_file(plane, installer, tmp_path, space,
               "generic", "shop", f"--from-file={tmp_path}/shop")
     notes = installer.attempt("--set", "ringSecret=shop").stdout
     assert wanted in notes and notes.count("WARNING") == wanted.count("WARNING")
+
+
+@pytest.mark.parametrize("line, is_secret", [
+    ("maxclients {}", False), ("requirepass {}", True),
+    ("maxclients 9\n  USER app on >{} ~* +@all", True),
+    ("tls-key-file-pass {}", True), ("ring-secret {}", True)])
+def test_a_secret_in_config_stays_out_of_the_pods(plane, line, is_secret):
+    first, second = (plane.run(
+        "helm", "template", "kula", CHART, "-s", "templates/statefulset.yaml",
+        "-f", "-", input=json.dumps({"config": line.format(word)}))
+        for word in (271828, 314159))
+    assert ("271828" not in first) == is_secret
+    assert first != second, "a change must restart the pods"
 
 
 @pytest.mark.parametrize("values, is_on", [
@@ -519,6 +533,14 @@ def test_a_ring_file_with_an_older_folder(release):
                    "--json").stdout.count("noeviction")
     release.run("helm", "test", "kula")
     assert release.back_up() == 0
+
+
+def test_a_pod_reads_a_config_with_a_password_from_the_configmap(release):
+    release.apply(replicaCount=1, copies=1,
+                  config=QUICK["config"] + "user app on >hunter2 ~* +@all")
+    pod, = release.wait_healthy(1)
+    assert "app" in pod.client().acl_users()
+    assert "hunter2" not in str(pod.env)
 
 
 def test_a_pod_of_the_last_release_can_restart(release):

@@ -140,6 +140,12 @@ admin-bind * -::*
 admin-port 8379
 {{- end }}
 
+{{/* Not empty if `config` has a secret. Anyone who can describe a pod sees its environment. */}}
+{{- define "kula.configHasSecret" -}}
+{{- $names := `user|\S*pass|masterauth|ring-secret|scale-(in|out)-command` -}}
+{{- if regexMatch (printf `(?im)^[ \t]*["']?(%s)["']?[ \t]` $names) (toString .Values.config) }}true{{ end -}}
+{{- end }}
+
 {{/* Nothing here may depend on the replica count: a change restarts the pods. */}}
 {{- define "kula.conf" -}}
 {{ include (empty .Values.ringSecret | ternary "kula.plainConf" "kula.ringFileConf") . }}

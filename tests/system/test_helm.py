@@ -328,6 +328,13 @@ def test_a_secret_in_config_stays_out_of_the_pods(plane, line, is_secret):
     assert first != second, "a change must restart the pods"
 
 
+@pytest.mark.parametrize("rack, is_labelled", [("host", True), ("zone", False)])
+def test_findings_say_that_racks_are_hosts(plane, rack, is_labelled):
+    rendered = plane.run("helm", "template", CHART, "--set",
+                         f"monitoring.serviceMonitor=true,rack={rack}")
+    assert ("targetLabel: rack_kind" in rendered) == is_labelled
+
+
 @pytest.mark.parametrize("values, is_on", [
     ({}, False), ({"enabled": False}, True),
     ({"enabled": False, "replaceLostMajority": None}, True),

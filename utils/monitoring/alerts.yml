@@ -41,9 +41,12 @@ groups:
         annotations:
           summary: Some slots have fewer reachable copies than configured.
 
-      # With the Helm chart, a rack is a host by default.
+      # A ring may be in two zones by choice. So two racks count only if they are
+      # hosts, which the Helm chart's ServiceMonitor says with rack_kind.
       - alert: KulaCopiesShareRack
-        expr: count by (job) (kula_finding{code=~"rack-shares-copies|rack-vital"})
+        expr: >
+          count by (job) (kula_finding{code="rack-shares-copies"}
+          or kula_finding{code="rack-vital", rack_kind="host"})
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -78,7 +78,11 @@ tests:
     input_series:
       - series: kula_finding{job="kula", instance="a", code="racks-uneven"}
         values: 1x60
-      - series: kula_finding{job="kula", instance="a", code="rack-vital"}
+      - series: kula_finding{job="kula", instance="a", code="rack-vital", rack_kind="host"}
+        values: _x20 1x40
+      - series: kula_finding{job="kula-two-zones", instance="b", code="rack-vital"}
+        values: 1x60
+      - series: kula_finding{job="kula-moved", instance="c", code="rack-shares-copies"}
         values: _x20 1x40
     alert_rule_test:
       - {alertname: KulaCopiesShareRack, eval_time: 45m}
@@ -86,6 +90,9 @@ tests:
         eval_time: 55m
         exp_alerts:
           - exp_labels: {job: kula, severity: warning}
+            exp_annotations:
+              summary: One rack has several copies of some keys. On Kubernetes, delete one of its pods.
+          - exp_labels: {job: kula-moved, severity: warning}
             exp_annotations:
               summary: One rack has several copies of some keys. On Kubernetes, delete one of its pods.
 

@@ -250,7 +250,7 @@ check_row(struct plain *tally, const struct run *run)
         double found = run->rows[run->year].figures[i];
 
         PLAIN_CHECK(tally, found <= limit_of(run, run->year, i),
-                    "in year %u, %s is %.1f; the limit is %.1f", run->year,
+                    "\n  in year %u, %s is %.1f; the limit is %.1f", run->year,
                     COLUMNS[i].name, found, limit_of(run, run->year, i));
     }
 }

@@ -352,5 +352,5 @@ def test_troubleshooting_quotes_real_messages_and_every_alert():
         TOP / "utils/monitoring/alerts.yml").read_text()))
     assert alerts and alerts <= quoted
     source = re.sub(r'"\s+"', "", "".join(
-        path.read_text() for path in (TOP / "src").rglob("*.c")))
+        path.read_text() for path in (TOP / "src").rglob("*.[ch]")))
     assert [text for text in quoted - alerts if text not in source] == []

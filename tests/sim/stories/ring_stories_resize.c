@@ -152,23 +152,33 @@ drain_unheard(struct sim *sim, uint32_t node, const char *verb)
     return number;
 }
 
-CASE(resize, a_leaver_that_is_cut_off_stalls_nothing_and_keeps_its_writes)
+/* Return the number of new keys that a node has taken while it is cut off. */
+static uint32_t
+write_alone(struct sim *sim, uint32_t node)
 {
-    struct sim *sim = filled_ring(6);
-    uint32_t number, taken = 0;
-    char count[16];
+    uint32_t taken = 0;
 
-    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "1");
-    (void)sim_run_for(sim, 1000);
-    number = drain_unheard(sim, 5, "LEAVE");
     (void)sim_run_for(sim, DETECTED_MS);
     for (uint32_t i = 0; i < KEYS; i++) {
         char line[32];
 
         (void)snprintf(line, sizeof(line), "SET cut:%u v", i);
-        taken += sim_call(sim, 5, line)[0] == '+';
+        taken += sim_call(sim, node, line)[0] == '+';
     }
     cr_assert(taken > 0);
+    return taken;
+}
+
+CASE(resize, a_leaver_that_is_cut_off_stalls_nothing_and_keeps_its_writes)
+{
+    struct sim *sim = filled_ring(6);
+    uint32_t number, taken;
+    char count[16];
+
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "1");
+    (void)sim_run_for(sim, 1000);
+    number = drain_unheard(sim, 5, "LEAVE");
+    taken = write_alone(sim, 5);
     apply(sim, "LEAVE node4:6379");
     AWAIT(sim, sim->nodes[4].is_down && is_idle(sim));
     sim_set_setting(sim, SETTING_TRANSFER_RATE, "1");
@@ -188,8 +198,12 @@ CASE(resize, a_leaver_that_is_cut_off_stalls_nothing_and_keeps_its_writes)
 CASE(resize, a_node_that_is_down_while_it_retires_becomes_a_spare)
 {
     struct sim *sim = filled_ring(4);
+    char count[16];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "1");
+    (void)sim_run_for(sim, 1000);
     (void)drain_unheard(sim, 3, "RETIRE");
+    (void)snprintf(count, sizeof(count), ":%u\r\n", KEYS + write_alone(sim, 3));
     expect(sim, 0, "KULA.TOPOLOGY STATUS", "spare");
     set_keys(sim, 0, KEYS, "new");
     sim_heal(sim);
@@ -198,6 +212,7 @@ CASE(resize, a_node_that_is_down_while_it_retires_becomes_a_spare)
     apply(sim, "PROMOTE node3:6379");
     is_equal(sim, 4);
     has_keys(sim, 3, KEYS, "new");
+    SAYS(sim, 0, "DBSIZE", count);
     sim_free(sim);
 }
 
@@ -226,6 +241,20 @@ CASE(resize, a_leaver_and_an_owner_that_are_down_count_as_two)
     (void)sim_run_for(sim, 2 * DETECTED_MS);
     expect(sim, 0, "KULA.TOPOLOGY APPLY REMOVE node4:6379", "only copies");
     expect(sim, 0, "KULA.TOPOLOGY APPLY REMOVE node5:6379", "only copies");
+    sim_free(sim);
+}
+
+CASE(resize, a_leave_beside_dead_leavers_keeps_the_majority)
+{
+    struct sim *sim = filled_ring(7);
+
+    for (uint32_t node = 4; node < 7; node++)
+        (void)drain_unheard(sim, node, "LEAVE");
+    expect(sim, 0, "KULA.TOPOLOGY APPLY LEAVE node3:6379", "its majority");
+    apply(sim, "FORCE REMOVE node6:6379");
+    AWAIT(sim, is_idle(sim));
+    apply(sim, "LEAVE node3:6379");
+    AWAIT(sim, sim->nodes[3].is_down && is_idle(sim));
     sim_free(sim);
 }
 

@@ -43,6 +43,7 @@ majority_check(struct worker *worker, const struct diagnosis_sink *sink)
             sink, FINDING_ZONE_CAN_BE_STALE,
             "kula-ctl config set sloppy-quorum majority",
             "A zone that is cut off keeps its clients, and gives "
-            "them stale values. To make it refuse commands instead:");
+            "them stale values. To make it refuse commands instead, even if "
+            "the other zones have failed:");
     }
 }

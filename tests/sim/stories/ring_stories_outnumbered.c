@@ -237,6 +237,8 @@ static void
 note_offer(void *self, const struct finding *finding)
 {
     *(bool *)self = finding->code == FINDING_ZONE_CAN_BE_STALE;
+    if (*(bool *)self)
+        cr_assert(strstr(finding->text, "other zones have failed") != NULL);
 }
 
 static bool

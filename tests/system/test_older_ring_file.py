@@ -100,6 +100,9 @@ def test_the_status_names_the_nodes_whose_file_differs(operator):
     wait_for(lambda: operator.accepts("app", password, HOSTS[2]))
     wait_for(lambda: operator.findings() == differ(HOSTS[2]))
     assert operator.findings("shop/ring.old") == differ(*HOSTS[:2])
+    piped = run(CTL, "--ring", "-", "status", cwd=operator.root,
+                env=operator.env, input=operator.text())
+    assert "from the one on standard input." in piped.stdout
 
     # Without a ring file to compare with, the majority decides.
     said = operator.ctl(

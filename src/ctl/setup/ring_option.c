@@ -156,7 +156,7 @@ choose_seed(struct ctl *ctl, const struct ring_copy *ring)
                 "kula-ctl: no seed has a valid certificate from the CA in %s. "
                 "Check that it is this ring's current file. After a rekey, use "
                 "ring.old until the nodes have the new one\n",
-                ctl->ring);
+                strcmp(ctl->ring, "-") == 0 ? "stdin" : ctl->ring);
     set_host(ctl, bytes_str(ring->seeds[chosen]));
 }
 

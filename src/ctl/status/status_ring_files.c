@@ -33,6 +33,14 @@ find_common(const char **digests, uint32_t count)
     return common;
 }
 
+static const char *
+name_reference(const struct ctl *ctl)
+{
+    if (ctl->ring_digest == NULL) return "the others'";
+    return strcmp(ctl->ring, "-") == 0 ? "the one on standard input"
+                                       : ctl->ring;
+}
+
 static void
 put_warning(struct status_ring_files *files, const struct gather *gather,
             const char *reference)
@@ -71,9 +79,7 @@ status_ring_files_check(const struct gather *gather, const struct ctl *ctl)
         if (strcmp(digests[i], wanted) != 0)
             files.nodes[files.count++] = (uint32_t)gather->nodes[i].number;
     }
-    if (files.count > 0)
-        put_warning(&files, gather,
-                    ctl->ring_digest != NULL ? ctl->ring : "the others'");
+    if (files.count > 0) put_warning(&files, gather, name_reference(ctl));
     mem_free((void *)digests);
     return files;
 }

@@ -79,7 +79,8 @@ def lose_two(ring):
 
 
 def awaits_recovery(node):
-    findings = json.loads(node.ctl("status", "--json").stdout)["findings"]
+    status = json.loads(node.ctl("status", "--json").stdout)
+    findings = status.get("findings", [])  # none until the node listens
     return "await-recovery" in [finding["code"] for finding in findings]
 
 
@@ -93,6 +94,21 @@ def test_a_survivor_replaces_a_lost_majority(make_ring):
     assert_has_data(ring[2])
     assert "app" in ring[2].call("ACL", "USERS")
     assert "no majority is left" in ring[2].ctl("events").stdout
+
+
+@pytest.mark.ci
+def test_every_status_says_to_wait_and_names_the_heirs(make_ring):
+    ring = make_ring(3, *HEIRS, "--bootstrap-expect", 3).start()
+    lose_two(ring)
+    wait_for(lambda: all(awaits_recovery(node) for node in ring))
+
+    def names_both():
+        said = ring[0].ctl("status").stdout
+        assert "node 0" not in said and "nodes 0" not in said
+        return any(all(f":{node.port} " in line for node in ring[1:])
+                   for line in said.splitlines() if "are FRESH" in line)
+
+    wait_for(names_both)
 
 
 @pytest.mark.full

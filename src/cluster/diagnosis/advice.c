@@ -240,6 +240,27 @@ put_about(const struct verdict_input *input, const struct advice_sink *sink,
     return true;
 }
 
+/* Only the survivors know that the ring will replace its lost majority. Return
+ * false if no node says so. */
+static bool
+put_recovery(const struct verdict_input *input, const struct advice_sink *sink)
+{
+    for (uint32_t i = 0; i < input->count; i++) {
+        struct datum findings = findings_of(&input->nodes[i], "fix");
+
+        for (size_t k = 0; k < datum_count(findings); k++) {
+            struct datum finding = datum_at(findings, k);
+
+            if (reported_finding(finding).code != FINDING_AWAIT_RECOVERY)
+                continue;
+            put_finding(input, sink, finding,
+                        bytes_str(datum_text(finding, "text")));
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A node that answers is not lost, so its removal is never advised. */
 static void
 put_fix(const struct verdict_input *input, const struct advice_sink *sink)
@@ -265,7 +286,8 @@ put_fix(const struct verdict_input *input, const struct advice_sink *sink)
                           "network between the bus ports.") &&
                !put_about(input, sink, is_loading_unheard,
                           FINDING_AWAIT_LOADING, "Wait for ",
-                          " to finish loading.")) {
+                          " to finish loading.") &&
+               !put_recovery(input, sink)) {
         put_kind(input, sink, "fix", false);
     }
 }

@@ -27,7 +27,8 @@ put_group(const struct group *group, struct buf *out)
     bool has_names = group->count == 1;
 
     for (uint32_t i = 0; i < listed; i++)
-        has_names |= !datum_is(group->rows[i], "name", "");
+        has_names |= !datum_is(group->rows[i], "name", "") ||
+                     datum_int(group->rows[i], "number") == 0;
     if (!has_names) buf_must_printf(out, "nodes ");
     for (uint32_t i = 0; i < listed; i++) {
         if (i > 0) buf_must_printf(out, i + 1 == group->count ? " and " : ", ");

@@ -147,12 +147,22 @@ verdict_state(const struct verdict_input *input,
     return out;
 }
 
+static bool
+has_only_address(struct datum row)
+{
+    return datum_is(row, "name", "") && datum_int(row, "number") == 0;
+}
+
 struct verdict_text
 verdict_name(struct datum row)
 {
     struct verdict_text name;
 
-    if (datum_is(row, "name", ""))
+    if (has_only_address(row))
+        (void)snprintf(name.text, sizeof(name.text), "%.255s:%lld",
+                       datum_text(row, "host"),
+                       (long long)datum_int(row, "port"));
+    else if (datum_is(row, "name", ""))
         (void)snprintf(name.text, sizeof(name.text), "node %lld",
                        (long long)datum_int(row, "number"));
     else
@@ -164,7 +174,9 @@ verdict_name(struct datum row)
 struct verdict_text
 verdict_place(const struct verdict_input *input, struct datum row)
 {
-    struct verdict_text place = verdict_name(row);
+    struct verdict_text place = has_only_address(row)
+                                    ? (struct verdict_text){"a new node"}
+                                    : verdict_name(row);
     const char *host = datum_text(row, "host");
     size_t used = strlen(place.text);
 

@@ -66,9 +66,9 @@ const char *verdict_role(const struct verdict_input *input,
 struct verdict_text verdict_state(const struct verdict_input *input,
                                   const struct verdict_node *node);
 bool verdict_is_normal(const struct verdict_text *state);
-/* A row's node-name, or "node 3". */
+/* A row's node-name, or "node 3", or HOST:PORT if it has no number either. */
 struct verdict_text verdict_name(struct datum row);
-/* The same, followed by " (HOST:PORT)". */
+/* Its node-name, "node 3" or "a new node", followed by " (HOST:PORT)". */
 struct verdict_text verdict_place(const struct verdict_input *input,
                                   struct datum row);
 /* A row's node-name, or "node 3 (HOST:PORT)". */

@@ -55,6 +55,37 @@ has_heir(const struct members *members, const struct member_view *old)
     return false;
 }
 
+static bool
+is_address_taken(const struct members *members, const struct member_view *old)
+{
+    struct member_view view;
+
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (view.number == RING_NOBODY && view.health == MEMBER_UP &&
+            view.facts->bus_port == old->facts->bus_port &&
+            strcmp(view.facts->host, old->facts->host) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Recovery needs heirs that were heard just now. The advice does not: a new pod
+ * can have a row for a while before its name resolves. */
+static bool
+will_recover(const struct members *members)
+{
+    struct member_view view;
+
+    if (!heirs_are_enabled(members) || vote_has_majority(members)) return false;
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (view.number != RING_NOBODY && view.health != MEMBER_UP &&
+            view.health != MEMBER_REMOVED && !heirs_replace(members, &view) &&
+            !is_address_taken(members, &view))
+            return false;
+    }
+    return true;
+}
+
 /* Fill in the members of an input that has its map. The caller frees the
  * result. The ring lock is held. */
 static struct diagnosis_member *
@@ -221,8 +252,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
 
     lock_take(ring_lock(ring));
     replicas = *ring_replicas(ring);
-    input->will_recover = !vote_has_majority(ring_members(ring)) &&
-                          heirs_replace_all(ring_members(ring));
+    input->will_recover = will_recover(ring_members(ring));
     members = collect_members(ring, input);
     input->lacks_one_node =
         lacks_one_node(ring, members_layout(ring_members(ring)));

@@ -108,6 +108,21 @@ CASE(heirs, the_survivor_waits_ten_timeouts_and_keeps_its_keys)
     recovers_with_keys(sim, 3);
 }
 
+CASE(heirs, the_advice_is_to_wait_while_they_are_known_but_not_heard)
+{
+    struct sim *sim = ring_of_pods(3, 3);
+
+    replace_two(sim);
+    (void)sim_run_for(sim, WAIT_MS / 2);
+    for (uint32_t node = 1; node < 3; node++)
+        sim_cut(sim, node, 0, true);
+    sim_members(sim, 0)->heirs.count = 0;
+    cr_assert(says(sim, 0, "KULA.STATUS", "await-recovery"));
+    cr_assert_eq(sim_members(sim, 0)->heirs.count, 0);
+    sim_heal(sim);
+    recovers_with_keys(sim, 3);
+}
+
 CASE(heirs, every_missing_member_needs_one_that_lives)
 {
     struct sim *sim = ring_of_pods(3, 3);

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from harness import SERVER, run, wait_for
+from harness import SERVER, pairs, run, wait_for
 from releases import LATEST, found_at_level, old_server
 
 MIB = 1 << 20
@@ -50,6 +50,10 @@ def fill(node, size=LIMIT):
 
 def peak(node):
     return node.memory("VmHWM") - node.memory("RssFile")
+
+
+def slot(node, key):
+    return pairs(node.call("KULA.RING", "KEY", key))["slot"]
 
 
 def attempt(node, *command):
@@ -102,6 +106,30 @@ def test_owners_skip_a_spares_large_request(full_ring):
 
 
 @pytest.mark.full
+def test_a_full_ring_takes_a_large_delete(full_ring):
+    spare, keys = full_ring[3], [f"{key:01000}" for key in range(20_000)]
+    for verb in "DEL", "UNLINK":
+        spare.call("MSET", keys[0], 1, keys[-1], 1)
+        assert spare.call(verb, *keys) == 2
+    assert max(map(peak, full_ring)) < LIMIT
+
+
+@pytest.mark.full
+def test_a_large_key_moves_between_nearly_full_nodes(make_ring):
+    ring, value = make_ring(3, "--maxmemory", "400mb"), os.urandom(12 * MIB)
+    for node in ring:
+        confine(node, 112 * MIB)
+    node = ring.start()[0]
+    node.call("SET", "q:large", value)
+    fill(node, 56 * MIB)
+    assert attempt(node, "APPEND", "other", value)
+    before = slot(node, "q:large")
+    node.call("KULA.COLOCATE", "ADD", "q:")
+    wait_for(lambda: slot(node, "q:large") != before)
+    assert node.call("STRLEN", "q:large") == len(value)
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("old", [(3,), (0, 1, 2)])
 def test_a_ring_with_the_previous_release(make_ring, old):
     ring, value = with_spare(make_ring), os.urandom(40 * MIB)
@@ -128,6 +156,18 @@ def test_a_script_with_many_values_is_undone(full_ring, prefix):
     assert max(map(peak, full_ring)) < LIMIT
     for node in full_ring:
         assert not attempt(node, "EVAL", prefix + WRITE_MANY, 0, value, 3)
+
+
+@pytest.mark.full
+def test_a_large_script_works_just_after_a_flush(full_ring):
+    node, value = full_ring[0], os.urandom(1_000_000)
+    script = "for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1]) end"
+    keys = [f"{{k}}{key}" for key in range(72)]
+    node.call("FLUSHALL", "SYNC")
+    wait_for(lambda: all(each.info()["used_memory"] < LIMIT / 8
+                         for each in full_ring))
+    assert attempt(node, "EVAL", script, len(keys), *keys, value) is None
+    assert max(map(peak, full_ring)) < LIMIT
 
 
 @pytest.mark.ci

@@ -6,6 +6,7 @@
 enum {
     MARGIN_SHARE = 64,   /* of the limit: no request may take it */
     NEAR_SHARE = 32,     /* with less of it left, freed pages matter */
+    STALE_SHARE = 2,     /* of the reported data: less is left after a flush */
     FOLLOWER_COPIES = 2, /* the entry and the object */
 };
 
@@ -132,6 +133,15 @@ container_fits_write(const struct cmd_env *env, uint64_t bytes, uint64_t held)
            fits(env, copies_of_set(env) * bytes, held, bytes);
 }
 
+/* A full node must be able to shrink, so this may take the margin. */
+bool
+container_fits_request(const struct cmd_env *env, uint64_t bytes)
+{
+    uint64_t margin = env->shared->facts.memory_limit_bytes / MARGIN_SHARE;
+
+    return bytes <= margin + container_room(env, 0, bytes);
+}
+
 /* A collection also records its change set. */
 uint64_t
 container_copies_of(const struct cmd_spec *spec)
@@ -149,14 +159,32 @@ container_admit(struct cmd_env *env, uint64_t more, uint64_t entry_bytes)
     return !env->has_refused_large;
 }
 
-/* With a commit log, each owner also builds a collection's change for that. */
+/* The followers do not have the stored bytes yet. But a full node has evicted
+ * as much for them, so they are discounted only if the reports are far off. */
+bool
+container_admit_stored(struct cmd_env *env, uint64_t more, uint64_t entry_bytes,
+                       uint64_t stored)
+{
+    const struct cmd_shared *shared = env->shared;
+    uint64_t limit = shared->peer_limit_bytes, data = data_bytes(shared);
+    uint64_t reported = limit - min_u64(limit, shared->peer_room_bytes);
+    uint64_t before = data - min_u64(data, stored);
+    bool was_emptied = before < reported / STALE_SHARE &&
+                       before + FOLLOWER_COPIES * entry_bytes <= limit;
+
+    return container_admit(env, more, was_emptied ? 0 : entry_bytes);
+}
+
+/* With a commit log, each owner also builds a collection's change for that. A
+ * key that moves is in the ring already, so it is treated like a repair. */
 bool
 container_admit_call(const struct cmd_call *call, uint64_t bytes)
 {
     struct cmd_env *env = call->env;
     uint64_t copies, logged;
 
-    if (bytes <= CONTAINER_LARGE) return true;
+    if (bytes <= CONTAINER_LARGE || call->spec->route == CMD_ROUTE_PEER_MOVE)
+        return true;
     copies = container_copies_of(call->spec);
     logged = copies > 1 && (call->spec->flags & CMD_DENYOOM) &&
                      env->shared->log != NULL

@@ -7,12 +7,12 @@
  *     a client's request   while it arrives               session/session.c
  *     a peer's request     before its frame is stored     coord/proxy.h
  *     a write              before it runs                 gates.c
- *     a script             as its heap and writes grow    script/run.c,
- * txn/nested.h
+ *     a script             as its heap and writes grow    script/run.c
  *
  * Each is judged by what the node uses at that moment, and is refused without
  * effect. A follower cannot refuse an entry, so its primary also judges by the
- * memory that the other owners report (node/peer_memory.h).
+ * memory that the other owners report (node/peer_memory.h). Primaries do not
+ * know of each other's writes, so together they can exceed that.
  *
  * Everything fits if client-query-buffer-limit was set.
  */
@@ -50,6 +50,8 @@ bool container_may_receive(const struct cmd_env *env, uint64_t bytes,
 /* Return true if all copies of such a SET fit, on every owner. */
 bool container_fits_write(const struct cmd_env *env, uint64_t bytes,
                           uint64_t held);
+/* The same for a request that stores nothing, such as a read or a DEL. */
+bool container_fits_request(const struct cmd_env *env, uint64_t bytes);
 
 /* Return how many copies a command makes of its arguments, beside its entry. */
 uint64_t container_copies_of(const struct cmd_spec *spec);
@@ -57,6 +59,9 @@ uint64_t container_copies_of(const struct cmd_spec *spec);
  * and the followers can take an entry of `entry_bytes`. Other workers then
  * leave that space until this one's turn ends. */
 bool container_admit(struct cmd_env *env, uint64_t more, uint64_t entry_bytes);
+/* The same for a script, which has `stored` bytes of its entry in the store. */
+bool container_admit_stored(struct cmd_env *env, uint64_t more,
+                            uint64_t entry_bytes, uint64_t stored);
 /* The same for a command with `bytes` of arguments, which are in memory. */
 bool container_admit_call(const struct cmd_call *call, uint64_t bytes);
 

@@ -138,7 +138,9 @@ nested_has_memory(struct cmd_call *outer, const struct bytes *args,
     }
     if (container_admit(env, more + copies * *bytes, *bytes)) return true;
     *bytes = nest->ops->written_bytes(nest) + own;
-    return container_admit(env, more + copies * *bytes, *bytes);
+    return container_admit_stored(env, more + copies * *bytes, *bytes,
+                                  nest->ops->commit_copies == 0 ? *bytes - own
+                                                                : 0);
 }
 
 enum nested_result

@@ -39,7 +39,8 @@ struct subscriber {
     uint64_t tracking_since; /* the ticket of CLIENT TRACKING ON */
     /* While it has stale keys; service/pushes.c. */
     struct chain in_stale;
-    int64_t named_ms; /* when it last took names */
+    int64_t named_ms;    /* when it last took names */
+    uint32_t name_steps; /* how often */
     /* The other nodes whose clients redirect to it: a bit for each number,
      * modulo 64. */
     uint64_t source_nodes;

@@ -315,6 +315,27 @@ CASE(tracking, names_wait_for_a_slow_reader_or_target)
     sim_free(sim);
 }
 
+/* A probe is repeated several times before its first answer arrives. */
+CASE(tracking, names_wait_for_a_slow_target_far_away)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 7);
+    struct peer *target = peer_open(sim, 2, 0), *peer = redirected_to(target);
+
+    SAYS(sim, 2, "CONFIG SET client-output-buffer-limit \"pubsub 80kb 0 0\"",
+         "+OK\r\n");
+    read_many(peer);
+    sim_hold_output(sim, target->conn, true);
+    sim_slow(sim, 2, 1, 300);
+    restart(sim, BYSTANDER);
+    (void)sim_run_for(sim, 3000);
+    sim_slow(sim, 2, 1, 1);
+    sim_hold_output(sim, target->conn, false);
+    hears_many(target, "message __redis__:invalidate");
+    peer_close(peer);
+    peer_close(target);
+    sim_free(sim);
+}
+
 CASE(tracking, a_client_that_reads_no_names_for_long_gets_the_null)
 {
     struct sim *sim = five_nodes(&SLOPPY, 8);

@@ -4,6 +4,8 @@
 #include "node/services/service/api.h"
 #include "node/services/settings/feature.h"
 
+#include <stdio.h>
+
 /* By the highest feature level that each supports. */
 static const char *const releases[] = {
     [FEATURE_LEVEL_ORDERED] = "0.2", [FEATURE_LEVEL_5] = "0.3",
@@ -16,9 +18,10 @@ static const char *const releases[] = {
 _Static_assert(ARRAY_LEN(releases) == FEATURE_LEVEL_MAX + 1,
                "each feature level needs its release");
 
-/* A member that is not reachable may be being upgraded. */
+/* Also set `number` to the lowest number at that level, so that all nodes name
+ * the same one. A member that is not reachable may be being upgraded. */
 static uint32_t
-find_oldest_level(struct ring *ring)
+find_oldest_level(struct ring *ring, uint32_t *number)
 {
     uint32_t oldest = FEATURE_LEVEL_MAX;
     struct member_view view;
@@ -30,8 +33,11 @@ find_oldest_level(struct ring *ring)
         if (!view.is_self && view.number != RING_NOBODY &&
             view.health != MEMBER_REMOVED &&
             (ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE) &&
-            level >= FEATURE_LEVEL_ORDERED && level < oldest)
+            level >= FEATURE_LEVEL_ORDERED &&
+            (level < oldest || (level == oldest && view.number < *number))) {
             oldest = level;
+            *number = view.number;
+        }
     }
     lock_drop(ring_lock(ring));
     return oldest;
@@ -41,14 +47,21 @@ void
 skipped_release_check(struct worker *worker, const struct diagnosis_sink *sink)
 {
     struct ring *ring = worker_ring(worker);
+    uint32_t number = RING_NOBODY;
     uint32_t oldest =
-        ring != NULL ? find_oldest_level(ring) : FEATURE_LEVEL_MAX;
+        ring != NULL ? find_oldest_level(ring, &number) : FEATURE_LEVEL_MAX;
+    char text[FINDING_TEXT_BYTES];
 
     if (oldest + 1 >= FEATURE_LEVEL_MAX) return;
-    finding_report(sink, FINDING_RELEASE_SKIPPED, "",
+    (void)snprintf(text, sizeof(text),
                    "The ring mixes releases %s and %s, which is untested. "
                    "Upgrade one release at a time: put %s on all nodes, run "
                    "'kula-ctl upgrade finalize', and only then go on.",
                    releases[oldest], releases[FEATURE_LEVEL_MAX],
                    releases[oldest + 1]);
+    sink->take(sink->self, &(struct finding){.code = FINDING_RELEASE_SKIPPED,
+                                             .nodes = &number,
+                                             .node_count = 1,
+                                             .text = text,
+                                             .command = ""});
 }

@@ -385,11 +385,15 @@ count_refusals(struct sim *sim, int64_t for_ms)
     return count;
 }
 
+static uint32_t named_node;
+
 static void
 keep_text(void *self, const struct finding *finding)
 {
     cr_assert(finding->code == FINDING_RELEASE_SKIPPED);
     cr_assert(finding_is_note(finding_kind(finding->code)));
+    cr_assert(eq(u32, finding->node_count, 1));
+    named_node = finding->nodes[0];
     buf_must_add(self, finding->text, strlen(finding->text) + 1);
 }
 
@@ -407,6 +411,7 @@ CASE(ready, a_peer_from_two_releases_back_gets_a_note)
     feature_note_peer(node_ring(node), peer, FEATURE_LEVEL_10);
     skipped_release_check(node_worker(node, 0), &sink);
     cr_assert(text.used > 0);
+    cr_assert(eq(u32, named_node, peer));
     cr_assert(strstr(text.data, "mixes releases 0.8 and") != NULL);
     cr_assert(strstr(text.data, "put 0.9 on all nodes") != NULL);
     buf_deinit(&text);

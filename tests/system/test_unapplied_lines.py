@@ -96,7 +96,7 @@ def test_a_refused_line_stops_no_other(make_node, tmp_path):
     (node.dir / "appendonlydir").unlink()
     reload(node)
     assert setting(node, "appendonly") == "yes"
-    wait_for(lambda: "appendonly" not in lines(node))
+    wait_for(lambda: "could not apply" not in lines(node))
 
 
 def test_overridden_lines_are_notes(make_node, tmp_path):

@@ -577,6 +577,7 @@ CASE(placement, a_cache_with_one_index_gets_a_lower_limit)
     SAYS(sim, 0, "CONFIG SET colocation-max-keys 1000", OK);
     cr_assert(adds_jobs_until(sim, &jobs, 150, false, "too-large"));
     cr_assert(store_switches(sim_store(sim, 1)) == 0);
+    becomes_quiet(sim, NODES, QUIET_MS);
     cr_assert(says(sim, 0, "KULA.EVENTS", "did not learn the rule \"q:\""));
     cr_assert(adds_jobs_until(sim, &jobs, 150, true, "learned"));
     sim_free(sim);

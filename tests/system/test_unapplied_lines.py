@@ -121,13 +121,14 @@ def test_a_protection_comes_before_the_policy(make_node, tmp_path, options):
     client = node.start().client()
     jobs = [f"job:{i}" for i in range(100)]
     client.mset(dict.fromkeys(jobs, "x"))
-    path.write_text("maxmemory 20mb\nmaxmemory-policy allkeys-lru\n"
+    # The program takes about 16 MB of that, depending on the page cache.
+    path.write_text("maxmemory 64mb\nmaxmemory-policy allkeys-lru\n"
                     "eviction-policy-prefix job: noeviction\n")
     log = reload(node)
     assert log.index("changed eviction-policy") < log.index("changed maxmemory")
     # A sanitizer's own memory exceeds that limit, so no write would fit.
     if client.info()["mem_allocator"] != "libc":
-        for i in range(400):
+        for i in range(800):
             client.set(f"page:{i}", os.urandom(100_000))
         assert client.info()["evicted_keys"] > 0
     assert client.exists(*jobs) == len(jobs)

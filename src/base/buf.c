@@ -48,9 +48,8 @@ buf_add(struct buf *buf, const void *data, size_t size)
 void
 buf_must_grow(struct buf *buf, size_t more)
 {
-    if (buf_reserve(buf, more) == ERR_OK) return;
-    fprintf(stderr, "out of memory: %zu more bytes asked for\n", more);
-    abort();
+    if (buf_reserve(buf, more) != ERR_OK)
+        base_assert_failed(__FILE__, __LINE__, "out of memory");
 }
 
 void

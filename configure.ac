@@ -130,6 +130,9 @@ PKG_CHECK_MODULES([LUA],
   [lua5.1 >= 5.1.5 lua5.1-cjson >= 2.1.0 lua5.1-bitop >= 1.0.2])
 PKG_CHECK_MODULES([JSON], [jansson >= 2.14 libpcre2-8 >= 10.34])
 PKG_CHECK_MODULES([HTTP], [libevent_extra >= 2.1.12 libevent_openssl libevent_core])
+dnl libstemmer has no pkg-config file.
+AC_CHECK_LIB([stemmer], [sb_stemmer_new], [AC_SUBST([STEMMER_LIBS], [-lstemmer])],
+  [AC_MSG_ERROR([cannot link libstemmer; see deps/table])])
 use_jemalloc=no
 AS_IF([test "x$sanitize" = xno], [
   PKG_CHECK_MODULES([JEMALLOC], [jemalloc >= 5.0.0])

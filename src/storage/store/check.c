@@ -240,7 +240,7 @@ store_ok(const struct store *store)
         if (stats.tombstones != tally.tombstones) return false;
         if (stats.tombstone_bytes != tally.tombstone_bytes) return false;
     }
-    return atomic_load(&store->table_bytes) ==
+    return store->table_bytes - store->index_bytes ==
                (int64_t)(tally.buckets * sizeof(struct bucket)) &&
            atomic_load(&store->evictor.fresh_count) == tally.fresh &&
            store->candidates.count == tally.candidates &&

@@ -162,8 +162,9 @@ sweep(struct store *store, int64_t elapsed_ms)
 {
     struct use_times *use = &store->use;
     int64_t now_s = use->now_ms / 1000;
-    int64_t lap =
-        store->table_bytes / (int64_t)sizeof(struct bucket) + store->slot_count;
+    int64_t lap = (store->table_bytes - store->index_bytes) /
+                      (int64_t)sizeof(struct bucket) +
+                  store->slot_count;
     uint32_t due = due_level(use->swept_ms / 1000, now_s), buckets = 0;
 
     _Static_assert(LEVELS * MARKS == KEY_USE_CODES &&

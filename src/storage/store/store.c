@@ -13,6 +13,7 @@
 #include "storage/store/detached.h"
 #include "storage/store/eviction/heat.h"
 #include "storage/store/flush.h"
+#include "storage/store/index_hook.h"
 #include "storage/store/observer.h"
 #include "storage/store/reclaim.h"
 #include "storage/store/replicate.h"
@@ -79,6 +80,7 @@ store_free(struct store *store)
     if (store == NULL) return;
     if (store->observer != NULL) store->observer->free(store->observer);
     store->observer = NULL;
+    if (store->index_hook != NULL) store->index_hook->free(store);
     preload_free_all(store);
     mem_free(atomic_exchange(&store->watches.own, NULL));
     mem_free(store->watches.summary);

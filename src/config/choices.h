@@ -42,6 +42,7 @@
       "10", "11", "12", "13", "14", "15")                                      \
     X(RING_ROLE, "member", "spare")                                            \
     X(PLANNED_MOVES, "auto", "yes", "no")                                      \
+    X(SEARCH, "auto", "yes", "no")                                             \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
     X(SERVER_VIEW, "node", "ring")                                             \
     X(DISCONNECT, "none", "blocking", "all")                                   \
@@ -129,6 +130,8 @@ enum planned_moves_choice {
     PLANNED_MOVES_YES,
     PLANNED_MOVES_NO,
 };
+
+enum search_choice { SEARCH_AUTO, SEARCH_YES, SEARCH_NO };
 
 enum autoscale_choice { AUTOSCALE_NO, AUTOSCALE_YES, AUTOSCALE_DRY_RUN };
 

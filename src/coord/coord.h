@@ -38,11 +38,23 @@ struct coord_effects {
     void *self;
 };
 
+/* What searches need of their node, besides. `self` is that of the effects. */
+struct coord_search_effects {
+    /* Query this node and its peers, and then call coord_resume(). */
+    void (*ask_peers)(void *self, enum peer_topic topic, struct bytes question,
+                      uint64_t op_id);
+    /* Make the store keep rows for the definitions that are now known. */
+    void (*follow_definitions)(void *self);
+    /* Have coord_step_searches() called. */
+    void (*request_steps)(void *self);
+};
+
 struct coord_config {
     struct ring_view *view; /* NULL: the node has no bus, and stays alone */
     struct sets *sets;      /* likewise */
     struct cmd_env *env;
     struct coord_effects effects;
+    const struct coord_search_effects *search_effects; /* NULL outside a node */
 };
 
 struct coord *coord_new(const struct coord_config *config);
@@ -90,6 +102,12 @@ void coord_set_active(struct coord *coord, bool is_active);
 
 /* Return true if its transactions suggest a co-location rule (learning.h). */
 bool coord_take_learned(struct coord *coord, struct rule_change *change);
+
+/* ---- searches ---- */
+/* Scan for about 100 us. Return true if more can be done at once. */
+bool coord_step_searches(struct coord *coord);
+/* The query that an op has asked for has ended. */
+void coord_resume(struct coord *coord, uint64_t op_id);
 
 /* ---- graceful stop ---- */
 /* Return true if no command is in flight. WAIT does not count. */

@@ -82,6 +82,8 @@ start_keyless(struct coord *coord, struct routing *routing,
     case CMD_ROUTE_READ_SLOT:
         if (routing->asker.parent != NULL) break;
         return keyspace_read_slot(coord, routing, call);
+    case CMD_ROUTE_SEARCH:
+    case CMD_ROUTE_PEER_SEARCH:
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_BATCH:

@@ -599,6 +599,20 @@ catalog_newest(struct catalog *catalog, enum catalog_kind kind)
     return version;
 }
 
+struct catalog_record *
+catalog_get(struct catalog *catalog, enum catalog_kind kind, struct bytes name)
+{
+    struct catalog_record *record = NULL;
+    size_t place;
+
+    lock_take(&catalog->lock);
+    if (find(catalog, (uint8_t)kind, name, &place) != NULL &&
+        !catalog->records[place]->is_deleted)
+        record = catalog_retain(catalog->records[place]);
+    lock_drop(&catalog->lock);
+    return record;
+}
+
 struct catalog_record **
 catalog_list(struct catalog *catalog, enum catalog_kind kind, size_t *count)
 {

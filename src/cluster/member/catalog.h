@@ -36,7 +36,8 @@ enum catalog_kind {
     CATALOG_RING_PASSWORD = 6,
     CATALOG_SENTINEL_PASSWORD = 7, /* command/acl/sentinel_password.h */
     CATALOG_EVICTION_RULES = 8,    /* settings/eviction_rules.h */
-    CATALOG_TRIMMED = 9, /* no records, only the version of a deletion */
+    CATALOG_TRIMMED = 9,  /* no records, only the version of a deletion */
+    CATALOG_INDEXES = 10, /* command/search/definitions.h */
 };
 
 enum {
@@ -102,6 +103,9 @@ uint64_t catalog_digest(struct catalog *catalog);
 uint64_t catalog_floor(struct catalog *catalog, enum catalog_kind kind);
 /* The highest version of a kind, including deletions, or 0. */
 uint64_t catalog_newest(struct catalog *catalog, enum catalog_kind kind);
+/* Return a live record to release, or NULL. */
+struct catalog_record *catalog_get(struct catalog *catalog,
+                                   enum catalog_kind kind, struct bytes name);
 /* Return the live records of a kind in order of name. Release each one, and
  * free the array. */
 struct catalog_record **catalog_list(struct catalog *catalog,

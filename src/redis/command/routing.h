@@ -27,6 +27,7 @@ enum cmd_route {
     CMD_ROUTE_SCAN,
     CMD_ROUTE_FLUSH_DB, /* both send peer_command to every primary */
     CMD_ROUTE_FLUSH_ALL,
+    CMD_ROUTE_SEARCH, /* scans an index at every primary */
     CMD_ROUTE_WAIT,
     CMD_ROUTE_WATCH,
     CMD_ROUTE_EXEC,
@@ -34,6 +35,7 @@ enum cmd_route {
     CMD_ROUTE_BATCH,  /* cmd_batch.h */
     /* Internal commands: one node's share of the routes above. */
     CMD_ROUTE_PEER_READ,
+    CMD_ROUTE_PEER_SEARCH,
     CMD_ROUTE_PEER_FLUSH,
     CMD_ROUTE_PEER_WAIT,
     CMD_ROUTE_PEER_MOVE, /* topology/key_rules/move_format.h */

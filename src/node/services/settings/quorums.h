@@ -15,6 +15,7 @@ enum quorum_defaults {
     DEFAULTS_AVAILABLE,   /* R = W = 2, and auto means available */
     DEFAULTS_BY_MAJORITY, /* R = W = 2, and auto means safe if 2W > N */
     DEFAULTS_FOLLOW_N,    /* ring/majority.h; auto is also safe if W > 1 */
+    DEFAULTS_SEARCH,      /* the same, and `search auto` means yes */
 };
 
 /* Return true if this quorum, R or W, changes with N. */

@@ -1,0 +1,51 @@
+/*
+ * definitions.h - the names and schemas of indexes, which belong to the ring.
+ *
+ * Each is a CATALOG_INDEXES record, named as its index:
+ *
+ *     u8 1 if TEMPORARY | the schema's encoding
+ *
+ * These functions read this node's catalog. They ignore the selected database
+ * and the setting `search`.
+ */
+#ifndef REDIS_COMMAND_SEARCH_DEFINITIONS_H
+#define REDIS_COMMAND_SEARCH_DEFINITIONS_H
+
+#include "cluster/member/catalog.h"
+#include "redis/command/command.h"
+#include "storage/query/schema.h"
+
+enum {
+    DEFINITIONS_NAMES_MAX = 1024,
+    DEFINITIONS_SCHEMAS_MAX = 256,
+    DEFINITIONS_NAME_BYTES_MAX = 1024,
+};
+
+static inline struct bytes
+definitions_encoding(const struct catalog_record *record)
+{
+    size_t flags = record->value.size > 0;
+
+    return bytes_of(record->value.data + flags, record->value.size - flags);
+}
+
+/* Return a record to release, or NULL. */
+struct catalog_record *definitions_find(const struct cmd_shared *shared,
+                                        struct bytes name);
+/* Return all in order of name, as catalog_list() does. */
+struct catalog_record **definitions_list(const struct cmd_shared *shared,
+                                         size_t *count);
+/* The rest of FT.CREATE, after its schema is parsed: check the user, the name
+ * and the limits, and reply once every reachable node knows. */
+void definitions_create(struct cmd_call *call, struct bytes name,
+                        const struct schema *schema, bool is_temporary);
+/* Return true if the client's user has USER_READ or USER_WRITE for all of the
+ * schema's prefixes. Otherwise reply with NOPERM. */
+bool definitions_permit(struct cmd_call *call, const struct schema *schema,
+                        int access);
+/* Append a change that drops one name, or all if `name` is empty. Return false
+ * if there is nothing to drop. */
+bool definitions_drop(const struct cmd_env *env, struct bytes name,
+                      struct buf *change);
+
+#endif

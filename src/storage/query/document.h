@@ -3,7 +3,7 @@
  *
  * Each field's value is one run of bytes, so that a row can copy it:
  *
- *     TAG, TEXT, GEO   the text; in JSON, DOCUMENT_BREAK separates several
+ *     TAG, TEXT, GEO   the text; in JSON, WORDS_BREAK separates several
  *     NUMERIC          one or more doubles in the machine's format, unaligned
  *     VECTOR           schema_vector_bytes() of finite, little-endian elements
  */
@@ -14,8 +14,6 @@
 #include "storage/query/schema.h"
 #include "storage/query/words.h"
 #include "storage/types/collection.h"
-
-#define DOCUMENT_BREAK '\xff' /* not valid in UTF-8 */
 
 /* Zero it before the first use. One thread may reuse it for any schema. */
 struct document {
@@ -40,6 +38,12 @@ enum document_status document_read(struct document *document,
                                    const struct collection *collection);
 void document_deinit(struct document *document);
 
+/* Return true if the bytes are a value of this VECTOR field. */
+bool document_is_vector(const struct schema_field *field, struct bytes blob);
+/* Append the value of a hash's field, or the first match of a JSONPath, as a
+ * result shows it. Return ERR_UNKNOWN if there is none, or ERR_MEMORY. */
+WARN_UNUSED int document_show(struct document *document, struct bytes path,
+                              struct buf *out);
 /* Return a bit for each tag, word or stem of a TAG or TEXT field. */
 uint64_t document_signature(struct document *document, uint32_t field);
 

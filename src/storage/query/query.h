@@ -92,6 +92,7 @@ struct query {
     struct query_return *returns;
 
     struct words words;
+    struct buf sort_value;
     struct buf blocks; /* pointers to what it owns */
 };
 
@@ -100,6 +101,8 @@ struct query {
 struct query *query_parse(const struct schema *schema, const struct bytes *args,
                           uint32_t count, struct query_error *error);
 void query_free(struct query *query); /* NULL is fine */
+/* Return the place in `vectors` of the distance with this name, or -1. */
+int query_find_distance(const struct query *query, struct bytes name);
 
 static inline const struct query_vector *
 query_knn(const struct query *query)

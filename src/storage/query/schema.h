@@ -45,7 +45,6 @@ enum schema_flag {
     SCHEMA_WITHSUFFIXTRIE,
     SCHEMA_INDEXEMPTY,
     SCHEMA_INDEXMISSING,
-    SCHEMA_NOINDEX,
 };
 
 /* The keywords of those enums, and of `options`. NULL ends each list. */
@@ -69,7 +68,8 @@ struct schema_field {
 };
 
 struct schema {
-    /* Equal for equal definitions. All other bytes point into it. */
+    /* The arguments, each after its size in two little-endian bytes, with
+     * keywords in upper case. All other bytes point into it. */
     struct bytes encoding;
     bool is_json;
     bool has_stop_words; /* its own, possibly none */
@@ -77,10 +77,11 @@ struct schema {
     double score;
     uint32_t prefix_count; /* at least 1; an empty prefix covers all keys */
     uint32_t stop_word_count, field_count;
-    const struct bytes *prefixes;
-    const struct bytes *stop_words; /* in lower case, and sorted */
+    struct bytes *prefixes;
+    struct bytes *stop_words; /* in lower case, as given */
+    struct bytes *sorted_stop_words;
+    uint32_t stop_sizes[32]; /* a bit for each one's size, by its first byte */
     struct schema_field *fields;
-    struct bytes *words; /* the decoded arguments */
 };
 
 /* Parse the arguments that follow the index's name. Return NULL on an error.

@@ -10,6 +10,8 @@
 #include "base/buf.h"
 #include "storage/query/schema.h"
 
+#define WORDS_BREAK '\xff' /* between JSON's texts; not valid in UTF-8 */
+
 /* One thread's work space. Zero it before the first use. A function's result is
  * valid until the next call of any of them. */
 struct words {
@@ -24,6 +26,13 @@ void words_deinit(struct words *words);
 bool words_is_separator(char c);
 /* Fold the case. Bytes that are not UTF-8 stay as they are. */
 struct bytes words_fold(struct words *words, struct bytes text);
+/* Remove the backslashes that escape, and perhaps fold the case. */
+struct bytes words_unescape(struct words *words, struct bytes text, bool folds);
+/* Return the size of the word that begins the text, with its escapes. */
+size_t words_span(struct bytes text);
+/* For qsort() and bsearch() of struct bytes. */
+int words_compare(const void *one, const void *other);
+bool words_is_stop(const struct schema *schema, struct bytes word);
 /* Remove the next word from `text`, and return it folded and without escapes.
  * Stop words are skipped. Return false at the end. */
 bool words_next(struct words *words, const struct schema *schema,
@@ -34,7 +43,7 @@ bool words_next_tag(struct words *words, const struct schema_field *field,
 /* Remove one of the texts of a document's value; see document.h. */
 bool words_next_text(const struct schema *schema, struct bytes *value,
                      struct bytes *text);
-/* The argument stays valid. */
+/* The argument stays valid. A stem begins with its word's first byte. */
 struct bytes words_stem(struct words *words, struct bytes word);
 /* Return the bit that a tag, word or stem has in signatures. */
 uint64_t words_bit(struct bytes term);

@@ -1,0 +1,288 @@
+/*
+ * document.c - read the fields of a schema from a hash or a JSON document.
+ */
+#include "storage/query/document.h"
+
+#include "base/err.h"
+#include "base/number.h"
+#include "storage/types/json/jsonpath.h"
+#include "storage/types/json/print.h"
+
+#include <math.h>
+
+/* The exponent's bits in the top 16 bits of each kind of element. */
+static const uint16_t exponent_masks[] = {
+    [SCHEMA_FLOAT32] = 0x7f80,
+    [SCHEMA_FLOAT64] = 0x7ff0,
+    [SCHEMA_FLOAT16] = 0x7c00,
+    [SCHEMA_BFLOAT16] = 0x7f80,
+};
+
+bool
+document_is_vector(const struct schema_field *field, struct bytes blob)
+{
+    size_t step = schema_element_bytes(field->element), at;
+    uint64_t mask = exponent_masks[field->element];
+
+    if (blob.size != schema_vector_bytes(field)) return false;
+    for (at = step - 2; at < blob.size; at += step)
+        if ((bytes_little(blob.data + at, 2) & mask) == mask) return false;
+    return true;
+}
+
+static enum document_status
+convert(struct document *document, const void *data, size_t size)
+{
+    return buf_add(&document->converted, data, size) == ERR_OK
+               ? DOCUMENT_OK
+               : DOCUMENT_NO_MEMORY;
+}
+
+/* ---- hashes ---- */
+
+static enum document_status
+read_hash_field(struct document *document, const struct schema_field *field,
+                struct bytes *value)
+{
+    struct element element;
+    double number;
+
+    if (!collection_find(document->collection, field->path, &element))
+        return DOCUMENT_OK;
+    if (element.expire_ms != 0 &&
+        (document->expire_ms == 0 || element.expire_ms < document->expire_ms))
+        document->expire_ms = element.expire_ms;
+    *value = element.value.size > 0 ? element.value : BYTES_LIT("");
+    if (field->type == SCHEMA_VECTOR && !document_is_vector(field, *value))
+        return DOCUMENT_MALFORMED;
+    if (field->type != SCHEMA_NUMERIC) return DOCUMENT_OK;
+    if (!number_parse_double(*value, &number)) return DOCUMENT_MALFORMED;
+    return convert(document, &number, sizeof(number));
+}
+
+/* ---- JSON ---- */
+
+/* Round to the nearest 16-bit float with so many bits of fraction. */
+static uint64_t
+half_bits(double number, int fraction)
+{
+    int bias = (1 << (14 - fraction)) - 1, exponent;
+    uint64_t bits;
+
+    memcpy(&bits, &number, sizeof(bits));
+    exponent = (int)(bits >> 52 & 0x7ff) - 1023;
+    if (exponent > bias) return 0x7fff;
+    if (exponent < 1 - bias) exponent = 1 - bias;
+    return (bits >> 63 << 15) + ((uint64_t)(exponent + bias - 1) << fraction) +
+           (uint64_t)lrint(ldexp(fabs(number), fraction - exponent));
+}
+
+static uint64_t
+element_bits(enum schema_element element, double number)
+{
+    float single = (float)number;
+    uint32_t narrow;
+    uint64_t wide;
+
+    if (element == SCHEMA_FLOAT16) return half_bits(number, 10);
+    if (element == SCHEMA_BFLOAT16) return half_bits(number, 7);
+    memcpy(&narrow, &single, sizeof(narrow));
+    memcpy(&wide, &number, sizeof(wide));
+    return element == SCHEMA_FLOAT32 ? narrow : wide;
+}
+
+static enum document_status
+add_number(struct document *document, const struct schema_field *field,
+           const struct doc_value *value)
+{
+    double number;
+    char bytes[8];
+
+    if (!doc_is_number(value)) return DOCUMENT_MALFORMED;
+    number = value->kind == DOC_INTEGER    ? (double)value->integer
+             : value->kind == DOC_UNSIGNED ? (double)value->large
+                                           : value->real;
+    if (field->type == SCHEMA_NUMERIC)
+        return convert(document, &number, sizeof(number));
+    bytes_put_little(bytes, element_bits(field->element, number), 8);
+    return convert(document, bytes, schema_element_bytes(field->element));
+}
+
+/* `found` becomes non-NULL with the field's first value. */
+static enum document_status
+add_value(struct document *document, const struct schema_field *field,
+          const struct doc_value *value, struct bytes *found)
+{
+    const char separator = WORDS_BREAK;
+    bool is_first = found->data == NULL;
+    struct bytes text;
+
+    if (value->kind == DOC_NULL) return DOCUMENT_OK;
+    if (field->type == SCHEMA_NUMERIC || field->type == SCHEMA_VECTOR) {
+        *found = BYTES_LIT("");
+        return add_number(document, field, value);
+    }
+    if (value->kind == DOC_STRING)
+        text = value->text;
+    else if (value->kind <= DOC_TRUE && field->type == SCHEMA_TAG)
+        text = bytes_str(value->kind == DOC_TRUE ? "true" : "false");
+    else
+        return DOCUMENT_OK;
+    *found = BYTES_LIT("");
+    if (!is_first && convert(document, &separator, 1) != DOCUMENT_OK)
+        return DOCUMENT_NO_MEMORY;
+    return convert(document, text.data, text.size);
+}
+
+/* Fill `matches`. An invalid path matches nothing. */
+static enum document_status
+select_path(struct document *document, struct bytes text)
+{
+    const struct collection *doc = document->collection;
+    int64_t steps = jsonpath_steps(doc), spare = jsonpath_pattern_steps(doc);
+    enum document_status status = DOCUMENT_OK;
+    struct jsonpath path;
+
+    document->matches.used = 0;
+    if (jsonpath_parse(&path, text, doc->pool) == NULL) {
+        path.pattern_steps = &spare;
+        if (!jsonpath_select(&path, doc, &steps, &document->matches))
+            status = steps < 0 ? DOCUMENT_MALFORMED : DOCUMENT_NO_MEMORY;
+    }
+    jsonpath_deinit(&path);
+    return status;
+}
+
+static bool
+match_at(const struct document *document, size_t index, struct doc_value *value)
+{
+    struct jsonpath_match match;
+
+    if (index >= document->matches.used / sizeof(match)) return false;
+    memcpy(&match, document->matches.data + index * sizeof(match),
+           sizeof(match));
+    *value = doc_at(document->collection, match.rank).value;
+    return true;
+}
+
+static enum document_status
+read_json_field(struct document *document, const struct schema_field *field,
+                struct bytes *found)
+{
+    enum document_status status = select_path(document, field->path);
+    size_t start = document->converted.used, i;
+    struct doc_children children;
+    struct doc_value value;
+    struct doc_node child;
+
+    for (i = 0; status == DOCUMENT_OK && match_at(document, i, &value); i++) {
+        if (value.kind != DOC_ARRAY) {
+            status = add_value(document, field, &value, found);
+            continue;
+        }
+        doc_children_open(&children, &value);
+        while (status == DOCUMENT_OK && doc_children_next(&children, &child))
+            status = add_value(document, field, &child.value, found);
+    }
+    if (status == DOCUMENT_OK && field->type == SCHEMA_VECTOR &&
+        found->data != NULL &&
+        !document_is_vector(field, buf_rest(&document->converted, start)))
+        return DOCUMENT_MALFORMED;
+    return status;
+}
+
+/* ---- both ---- */
+
+enum document_status
+document_read(struct document *document, const struct schema *schema,
+              const struct collection *collection)
+{
+    const uint32_t count = schema->field_count;
+    size_t starts[SCHEMA_FIELDS_MAX + 1];
+    uint32_t i;
+
+    if (collection_type(collection) !=
+        (schema->is_json ? TYPE_JSON : TYPE_HASH))
+        return DOCUMENT_OTHER_TYPE;
+    document->schema = schema;
+    document->collection = collection;
+    document->expire_ms = 0;
+    document->converted.used = starts[0] = 0;
+    for (i = 0; i < count; i++) {
+        const struct schema_field *field = &schema->fields[i];
+        struct bytes *value = &document->values[i];
+        enum document_status status;
+
+        *value = bytes_of(NULL, 0);
+        status = schema->is_json ? read_json_field(document, field, value)
+                                 : read_hash_field(document, field, value);
+        if (status != DOCUMENT_OK) return status;
+        starts[i + 1] = document->converted.used;
+    }
+    /* Only now does the buffer stay in its place. */
+    for (i = 0; i < count; i++)
+        if (starts[i + 1] > starts[i])
+            document->values[i] = bytes_of(document->converted.data + starts[i],
+                                           starts[i + 1] - starts[i]);
+    return DOCUMENT_OK;
+}
+
+void
+document_deinit(struct document *document)
+{
+    buf_deinit(&document->converted);
+    buf_deinit(&document->matches);
+    words_deinit(&document->words);
+}
+
+int
+document_show(struct document *document, struct bytes path, struct buf *out)
+{
+    struct doc_printer printer = {.out = out, .bytes_max = SIZE_MAX / 2};
+    enum document_status status;
+    struct doc_value value;
+    struct element element;
+
+    if (!document->schema->is_json)
+        return collection_find(document->collection, path, &element)
+                   ? buf_add(out, element.value.data, element.value.size)
+                   : ERR_UNKNOWN;
+    status = select_path(document, path);
+    if (status == DOCUMENT_NO_MEMORY) return ERR_MEMORY;
+    if (status != DOCUMENT_OK || !match_at(document, 0, &value))
+        return ERR_UNKNOWN;
+    /* Redis shows these scalars differently from JSON.GET. */
+    if (!bytes_equal(path, BYTES_LIT("$"))) {
+        if (value.kind == DOC_NULL) return ERR_UNKNOWN;
+        if (value.kind <= DOC_TRUE)
+            return buf_add(out, value.kind == DOC_TRUE ? "1" : "0", 1);
+        if (value.kind == DOC_STRING)
+            return buf_add(out, value.text.data, value.text.size);
+    }
+    doc_print(&printer, &value);
+    return printer.has_failed ? ERR_MEMORY : ERR_OK;
+}
+
+uint64_t
+document_signature(struct document *document, uint32_t field)
+{
+    const struct schema *schema = document->schema;
+    const struct schema_field *about = &schema->fields[field];
+    struct bytes value = document->values[field], text, term;
+    bool stems = !schema_has_flag(about, SCHEMA_NOSTEM);
+    struct words *words = &document->words;
+    uint64_t bits = 0;
+
+    words->has_failed = false;
+    while (words_next_text(schema, &value, &text)) {
+        if (about->type == SCHEMA_TAG)
+            while (words_next_tag(words, about, &text, &term))
+                bits |= words_bit(term);
+        else
+            while (bits != UINT64_MAX &&
+                   words_next(words, schema, &text, &term))
+                bits |= words_bit(stems ? words_stem(words, term) : term);
+    }
+    /* A full signature excludes nothing, so it is always correct. */
+    return words->has_failed ? UINT64_MAX : bits;
+}

@@ -1,0 +1,325 @@
+/*
+ * match.c - test documents against a query, order them, and pick their fields.
+ */
+#include "storage/query/match.h"
+
+#include "base/err.h"
+#include "base/number.h"
+#include "storage/query/distance.h"
+
+#include <math.h>
+
+/* ---- the test ---- */
+
+static bool
+has_number(const struct query_node *leaf, struct bytes value)
+{
+    double number;
+    size_t at;
+
+    for (at = 0; at < value.size; at += sizeof(number)) {
+        memcpy(&number, value.data + at, sizeof(number));
+        if (number >= leaf->low && number <= leaf->high) return true;
+    }
+    return false;
+}
+
+static bool
+is_term(struct query *query, const struct query_node *leaf, struct bytes term)
+{
+    struct bytes want = leaf->text;
+
+    if (leaf->is_stem)
+        return term.data[0] == want.data[0] &&
+               bytes_equal(words_stem(&query->words, term), want);
+    if (term.size < want.size) return false;
+    if (leaf->is_open_left && leaf->is_open_right)
+        return memmem(term.data, term.size, want.data, want.size) != NULL;
+    if (leaf->is_open_left) term.data += term.size - want.size;
+    if (leaf->is_open_left || leaf->is_open_right) term.size = want.size;
+    return bytes_equal(term, want);
+}
+
+/* Remove the first word of a phrase, if it is this one. */
+static bool
+take_from_phrase(struct bytes *phrase, struct bytes word)
+{
+    uint32_t size;
+
+    memcpy(&size, phrase->data, sizeof(size));
+    if (!bytes_equal(bytes_of(phrase->data + sizeof(size), size), word))
+        return false;
+    phrase->data += sizeof(size) + size;
+    phrase->size -= sizeof(size) + size;
+    return true;
+}
+
+static bool
+has_phrase(struct query *query, struct bytes phrase, struct bytes text)
+{
+    struct bytes word;
+
+    if (phrase.size == 0) return text.size == 0;
+    while (words_next(&query->words, query->schema, &text, &word)) {
+        struct bytes wanted = phrase, ahead = text;
+
+        while (take_from_phrase(&wanted, word)) {
+            if (wanted.size == 0) return true;
+            if (!words_next(&query->words, query->schema, &ahead, &word))
+                return false;
+        }
+    }
+    return false;
+}
+
+static bool
+has_text(struct query *query, const struct query_node *leaf, struct bytes text)
+{
+    const struct schema *schema = query->schema;
+    struct words *words = &query->words;
+    struct bytes term;
+
+    if (leaf->kind == QUERY_PHRASE) return has_phrase(query, leaf->text, text);
+    while (
+        leaf->kind == QUERY_TAG
+            ? words_next_tag(words, &schema->fields[leaf->field], &text, &term)
+            : words_next(words, schema, &text, &term))
+        if (is_term(query, leaf, term)) return true;
+    return false;
+}
+
+double
+match_distance(const struct query *query, const struct query_vector *target,
+               struct bytes value)
+{
+    if (value.data == NULL) return (double)NAN;
+    return distance_exact(&query->schema->fields[target->field],
+                          target->blob.data, value.data);
+}
+
+bool
+match_leaf(struct query *query, const struct query_node *leaf,
+           struct bytes value)
+{
+    const struct query_vector *target = &query->vectors[leaf->vector];
+    struct bytes text;
+
+    if (leaf->kind == QUERY_MISSING) return value.data == NULL;
+    if (leaf->kind == QUERY_NUMBER) return has_number(leaf, value);
+    if (leaf->kind == QUERY_RANGE)
+        return match_distance(query, target, value) <= target->radius;
+    while (words_next_text(query->schema, &value, &text))
+        if (has_text(query, leaf, text)) return true;
+    return false;
+}
+
+static bool
+match_node(struct query *query, uint32_t index, const struct bytes *values)
+{
+    const struct query_node *node = &query->nodes[index];
+    bool is_or = node->kind == QUERY_OR;
+    uint32_t child;
+
+    if (node->kind >= QUERY_MISSING)
+        return match_leaf(query, node, values[node->field]);
+    if (node->kind == QUERY_NOT) return !match_node(query, node->first, values);
+    for (child = node->first; child != 0; child = query->nodes[child].next)
+        if (match_node(query, child, values) == is_or) return is_or;
+    return !is_or;
+}
+
+bool
+match_document(struct query *query, const struct document *document)
+{
+    const struct query_vector *knn = query_knn(query);
+
+    if (knn != NULL && document->values[knn->field].data == NULL) return false;
+    return match_node(query, query->root, document->values);
+}
+
+/* ---- the order ---- */
+
+int
+match_sort_field(const struct query *query)
+{
+    if (query->order == QUERY_BY_KEY) return -1;
+    return (int)(query->order == QUERY_BY_FIELD
+                     ? query->sort_by
+                     : query->vectors[query->sort_by].field);
+}
+
+struct bytes
+match_sort_number(char out[8], double number)
+{
+    uint64_t bits = 0;
+
+    if (isnan(number)) return bytes_of(out, 0);
+    if (number != 0) memcpy(&bits, &number, sizeof(bits));
+    bits = number < 0 ? ~bits : bits | UINT64_C(1) << 63;
+    bytes_put_little(out, __builtin_bswap64(bits), 8);
+    return bytes_of(out, 8);
+}
+
+struct bytes
+match_sort_value(struct query *query, struct bytes value)
+{
+    int index = match_sort_field(query);
+    struct buf *out = &query->sort_value;
+    const struct schema_field *field;
+    struct bytes text;
+    double number;
+    char room[8];
+
+    if (index < 0 || value.data == NULL) return BYTES_LIT("");
+    field = &query->schema->fields[index];
+    if (field->type == SCHEMA_VECTOR) {
+        text = match_sort_number(
+            room,
+            match_distance(query, &query->vectors[query->sort_by], value));
+    } else if (field->type == SCHEMA_NUMERIC) {
+        memcpy(&number, value.data, sizeof(number));
+        text = match_sort_number(room, number);
+    } else {
+        (void)words_next_text(query->schema, &value, &text);
+        if (!schema_has_flag(field, SCHEMA_UNF))
+            text = words_fold(&query->words, text);
+    }
+    out->used = 0;
+    /* A zero byte tells the empty text from a missing one. */
+    if (buf_add(out, text.data, text.size) != ERR_OK ||
+        (text.data != room && buf_add(out, "", 1) != ERR_OK))
+        query->words.has_failed = true;
+    return buf_bytes(out);
+}
+
+int
+match_compare(const struct query *query, struct bytes sort, struct bytes key,
+              struct bytes other_sort, struct bytes other_key)
+{
+    int order = (sort.size == 0) - (other_sort.size == 0);
+
+    if (order == 0)
+        order = query->is_descending ? bytes_compare(other_sort, sort)
+                                     : bytes_compare(sort, other_sort);
+    return order != 0 ? order : bytes_compare(key, other_key);
+}
+
+/* ---- the content ---- */
+
+struct content {
+    struct query *query;
+    struct document *document;
+    struct buf *out;
+    bool has_failed;
+};
+
+static void
+add_part(struct content *content, struct bytes part)
+{
+    char size[4];
+
+    bytes_put_little(size, part.size, sizeof(size));
+    if (buf_add(content->out, size, sizeof(size)) != ERR_OK ||
+        buf_add(content->out, part.data, part.size) != ERR_OK)
+        content->has_failed = true;
+}
+
+static void
+add_distance(struct content *content, struct bytes name, uint32_t vector)
+{
+    const struct query_vector *target = &content->query->vectors[vector];
+    double distance = match_distance(content->query, target,
+                                     content->document->values[target->field]);
+    char text[64];
+
+    if (isnan(distance)) return;
+    add_part(content, name);
+    add_part(content, bytes_of(text, number_format_double(text, distance)));
+}
+
+static void
+add_path(struct content *content, struct bytes name, struct bytes path)
+{
+    struct buf *out = content->out;
+    size_t start = out->used, value;
+    int status;
+
+    add_part(content, name);
+    add_part(content, BYTES_LIT(""));
+    if (content->has_failed) return;
+    value = out->used;
+    status = document_show(content->document, path, out);
+    if (status == ERR_OK)
+        bytes_put_little(out->data + value - 4, out->used - value, 4);
+    else
+        out->used = start;
+    content->has_failed = status == ERR_MEMORY;
+}
+
+static void
+add_returned(struct content *content, const struct query_return *wanted)
+{
+    const struct schema *schema = content->query->schema;
+    int distance = query_find_distance(content->query, wanted->source);
+    int field = schema_find(schema, wanted->source);
+
+    if (distance >= 0)
+        add_distance(content, wanted->name, (uint32_t)distance);
+    else if (field >= 0)
+        add_path(content, wanted->name, schema->fields[field].path);
+    else if (!schema->is_json ||
+             (wanted->source.size > 0 && wanted->source.data[0] == '$'))
+        add_path(content, wanted->name, wanted->source);
+}
+
+static bool
+add_element(void *context, const struct element *element)
+{
+    struct content *content = context;
+
+    if (query_find_distance(content->query, element->name) < 0) {
+        add_part(content, element->name);
+        add_part(content, element->value);
+    }
+    return !content->has_failed;
+}
+
+/* As in Redis, the distances and the field of SORTBY come first. */
+static void
+add_all(struct content *content)
+{
+    const struct collection *collection = content->document->collection;
+    const struct query *query = content->query;
+    bool is_json = query->schema->is_json;
+    struct element element;
+    uint32_t i;
+
+    for (i = 0; i < query->vector_count; i++)
+        if (query_find_distance(query, query->vectors[i].name) == (int)i)
+            add_distance(content, query->vectors[i].name, i);
+    if (query->order == QUERY_BY_FIELD) {
+        const struct schema_field *field =
+            &query->schema->fields[query->sort_by];
+
+        if (is_json || !collection_find(collection, field->name, &element))
+            add_path(content, field->name, field->path);
+    }
+    if (is_json)
+        add_path(content, BYTES_LIT("$"), BYTES_LIT("$"));
+    else
+        collection_walk(collection, 0, collection_count(collection), false,
+                        add_element, content);
+}
+
+bool
+match_content(struct query *query, struct document *document, struct buf *out)
+{
+    struct content content = {query, document, out, false};
+    uint32_t i;
+
+    if (!query->has_content) return true;
+    if (query->return_count == 0) add_all(&content);
+    for (i = 0; i < query->return_count; i++)
+        add_returned(&content, &query->returns[i]);
+    return !content.has_failed;
+}

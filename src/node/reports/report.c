@@ -1,34 +1,21 @@
-/*
- * Facts of three owners are put together here: what nodes say of themselves
- * (members, under the ring's lock), what this node knows of its replica sets
- * (replication/host/summary.h), and what follows from the facts (the map, which
- * no one frees during a turn).
- *
- * A node without a ring answers as a ring of one whose slots are all its own.
- */
 #include "node/reports/report.h"
 #include "redis/command/refusal.h"
 
 #include "base/memory.h"
-#include "base/ticks.h"
-#include "cluster/member/condition.h"
 #include "cluster/replication/host/summary.h"
 #include "config/ring_file.h"
-#include "coord/coord.h"
 #include "node/links/loading.h"
-#include "node/readiness.h"
 #include "node/reports/datacenters.h"
 #include "node/reports/findings.h"
-#include "node/reports/timing.h"
+#include "node/reports/report_data.h"
+#include "node/reports/report_info.h"
 #include "node/reports/vitals.h"
 #include "node/services/colocation/placement_host.h"
 #include "node/services/service/api.h"
-#include "node/sickness_host.h"
 #include "node/topology_host.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/server/info/info.h"
 #include "storage/store/eviction/policy.h"
-#include "storage/store/shed.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -49,82 +36,6 @@ static const char *const standings[] = {
     [MEMBERS_CUT_OFF] = "cut-off",
     [MEMBERS_TWIN] = "twin",
 };
-
-/* What one report is made from. */
-struct report {
-    struct cmd_call *call;
-    struct reply *reply;
-    struct node *node;
-    struct ring *ring;                /* NULL: alone */
-    struct ring_view *view;           /* likewise */
-    const struct sets_status *status; /* all zero if alone */
-    struct summary_totals totals;     /* likewise */
-    const struct ring_map *map;       /* NULL: alone, or not placed yet */
-    struct share *shares;             /* owned; by number; NULL: not counted */
-    uint32_t self;                    /* own number, once there is a map */
-    uint32_t least, most;             /* copies of a slot in reach, over all */
-    uint32_t pending_slots;           /* that wait for a newcomer */
-};
-
-struct share {
-    uint32_t owned, first, pending; /* slots */
-};
-
-static void
-report_init(struct report *report, struct cmd_call *call)
-{
-    static const struct sets_status no_sets;
-    struct node *node = call->env->shared->host_self;
-
-    *report = (struct report){.call = call,
-                              .reply = call->reply,
-                              .node = node,
-                              .ring = node_ring(node),
-                              .status = &no_sets};
-    if (report->ring == NULL) return;
-    report->view = ring_view(report->ring);
-    report->status = sets_status(ring_sets(report->ring));
-    report->totals = summary_totals(ring_sets(report->ring));
-    report->map = ring_view_map(report->view);
-    if (report->map != NULL) report->self = report->view->self;
-}
-
-/* One walk over the map instead of one per member. */
-static void
-count_shares(struct report *report)
-{
-    uint32_t slots = report->map != NULL ? ring_map_slot_count(report->map) : 0;
-    uint32_t slot, run, i;
-
-    if (slots == 0) return;
-    report->shares = mem_must_zero(RING_NUMBERS * sizeof(struct share));
-    report->least = RING_OWNERS_MAX;
-    for (slot = 0; slot < slots; slot += run) {
-        const struct ring_list *list = ring_map_list(report->map, slot);
-        uint32_t there = 0;
-
-        run = ring_map_run(report->map, slot);
-        for (i = 0; i < list->count; i++) {
-            uint32_t owner = list->owners[i];
-
-            report->shares[owner].owned += run;
-            there += owner == report->self ||
-                     (ring_view_health(report->view, owner) & PEER_REACHABLE);
-        }
-        if (list->count > 0) report->shares[list->owners[0]].first += run;
-        if (list->pending != RING_NOBODY) {
-            const struct ring_list *target = ring_map_target(report->map, slot);
-
-            for (i = 0; i < target->count; i++) {
-                if (ring_map_is_pending(report->map, slot, target->owners[i]))
-                    report->shares[target->owners[i]].pending += run;
-            }
-            report->pending_slots += run;
-        }
-        if (there < report->least) report->least = there;
-        if (there > report->most) report->most = there;
-    }
-}
 
 /* ---- pairs of maps ---- */
 
@@ -164,52 +75,6 @@ put_numbers(struct reply *reply, const uint16_t *numbers, uint32_t count)
     reply_array(reply, count);
     for (i = 0; i < count; i++)
         reply_int(reply, numbers[i]);
-}
-
-/* ---- figures ---- */
-
-struct figures {
-    uint64_t hints, dirty, unsettled, keys, memory_bytes, ops_per_s;
-};
-
-static uint64_t
-all_keys(const struct report *report)
-{
-    uint64_t keys = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        keys += store_count(report->call->store, db);
-    return keys;
-}
-
-/* This node's own, which are newer than what it last told others. */
-static struct figures
-own_figures(const struct report *report)
-{
-    struct store_stats stats;
-    struct figures figures = {0};
-
-    store_stats(report->call->store, &stats);
-    figures.keys = all_keys(report);
-    figures.memory_bytes = stats.used_bytes;
-    figures.ops_per_s =
-        rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
-    if (report->view == NULL) return figures;
-    figures.hints = report->status->hint_count;
-    figures.dirty = report->totals.dirty_slots;
-    figures.unsettled = report->view->unsettled;
-    return figures;
-}
-
-/* Count the owned slots that wait for an absent owner because this node may
- * have lost writes. Call after count_shares. */
-static uint32_t
-partial_slots(const struct report *report)
-{
-    if (report->map == NULL || report->least >= ring_map_copies(report->map))
-        return 0;
-    return report->status->doubted;
 }
 
 /* ---- nodes ---- */
@@ -297,7 +162,7 @@ put_member(struct report *report, const struct member_view *view,
     char digest[RING_FILE_DIGEST_ROOM] = "";
 
     if (view->is_self) {
-        figures = own_figures(report);
+        figures = report_own_figures(report);
         ring_file_digest(report->call->env->shared->settings, digest);
     }
     reply_map(report->reply, NODE_PAIRS);
@@ -390,12 +255,6 @@ put_nodes(struct report *report)
 
 /* ---- the map ---- */
 
-static const char *
-ring_name(const struct report *report)
-{
-    return report->ring != NULL ? ring_link(report->ring)->name : "";
-}
-
 enum { FACT_PAIRS = 7 };
 
 /* What the whole ring agrees on. */
@@ -406,7 +265,7 @@ put_facts(struct report *report)
     bool is_strict = view != NULL && view->is_strict;
     uint64_t hash = report->map != NULL ? ring_map_hash(report->map) : 0;
 
-    put_text(report, "name", ring_name(report));
+    put_text(report, "name", report_ring_name(report));
     put_int(report, "slots", store_slot_count(report->call->store));
     put_int(report, "replicas", topology_host_copies(report->ring));
     put_int(report, "read_quorum", view != NULL ? view->read_quorum : 1);
@@ -645,12 +504,6 @@ put_hints(struct report *report)
     put_peers(report, false);
 }
 
-static uint64_t
-repaired_keys(const struct sets_status *status)
-{
-    return status->repair.keys_received + status->repair.keys_removed;
-}
-
 static void
 put_repair(struct report *report)
 {
@@ -675,7 +528,7 @@ put_repair(struct report *report)
     put_int(report, "bytes_sent", status->sent_bytes);
     put_int(report, "waiting_settle", status->unsettled);
     put_int(report, "waiting_tenure", report->totals.leaderless);
-    put_int(report, "repaired_keys", repaired_keys(status));
+    put_int(report, "repaired_keys", report_repaired_keys(status));
     put_int(report, "repair_bytes", status->sent_bytes);
     put_int(report, "record_bytes", status->repair.record_bytes);
     put_int(report, "tenures_taken", status->elections);
@@ -705,7 +558,7 @@ standing(struct report *report, uint32_t *majority)
 static void
 put_status(struct report *report)
 {
-    struct figures figures = own_figures(report);
+    struct figures figures = report_own_figures(report);
     uint32_t majority;
     const char *state = standing(report, &majority);
 
@@ -744,7 +597,7 @@ put_status(struct report *report)
              refusal.text != NULL ? refusal.text : "");
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);
-    put_int(report, "partial_slots", partial_slots(report));
+    put_int(report, "partial_slots", report_partial_slots(report));
     put_int(report, "moves_restored_keys",
             report->ring != NULL && placement_host_is_rescuing(report->node));
     datacenters_status(report->ring, report->reply);
@@ -758,240 +611,6 @@ put_status(struct report *report)
     put_text(report, "refusal_code", finding_refusal_name(refusal.code));
 }
 
-/* ---- INFO ---- */
-
-static void
-line(struct report *report, const char *name, uint64_t value)
-{
-    buf_must_printf(&report->call->env->scratch, "%s:%llu\r\n", name,
-                    (unsigned long long)value);
-}
-
-static void
-info_members(struct report *report)
-{
-    uint32_t counts[MEMBER_REMOVED + 1] = {0}, joining = 0, i;
-    uint32_t probation = 0, sick = 0, loading = 0, lagging = 0;
-    struct member_view view;
-
-    if (report->ring == NULL) {
-        counts[MEMBER_UP] = 1;
-    } else {
-        lock_take(ring_lock(report->ring));
-        for (i = 0; members_at(ring_members(report->ring), i, &view); i++) {
-            counts[view.health]++;
-            if (view.health == MEMBER_REMOVED) continue;
-            if (view.facts->phase == MEMBER_JOINING) joining++;
-            if (view.facts->is_on_probation) probation++;
-            loading += view.is_loading;
-            sick += members_condition(ring_members(report->ring), view.number)
-                        .cause != SICK_NONE;
-            lagging += sickness_host_sees_lag(report->ring, view.number);
-        }
-        lock_drop(ring_lock(report->ring));
-    }
-    line(report, "ring_nodes_up", counts[MEMBER_UP]);
-    line(report, "ring_nodes_suspect", counts[MEMBER_SUSPECT]);
-    line(report, "ring_nodes_down", counts[MEMBER_DOWN]);
-    line(report, "ring_nodes_removed", counts[MEMBER_REMOVED]);
-    line(report, "ring_nodes_joining", joining);
-    line(report, "ring_nodes_on_probation", probation);
-    line(report, "ring_nodes_sick", sick);
-    line(report, "ring_nodes_loading", loading);
-    line(report, "ring_nodes_lagging", lagging);
-}
-
-static void
-info_gossip(struct report *report)
-{
-    struct member_stats stats = {0};
-
-    if (report->ring != NULL) {
-        lock_take(ring_lock(report->ring));
-        members_stats(ring_members(report->ring), &stats);
-        lock_drop(ring_lock(report->ring));
-    }
-    line(report, "gossip_frames_sent", stats.frames_sent);
-    line(report, "gossip_bytes_sent", stats.bytes_sent);
-    line(report, "gossip_bad_frames", stats.bad_frames);
-    line(report, "gossip_suspicions", stats.suspicions);
-    line(report, "gossip_downs", stats.downs);
-    line(report, "gossip_refutations", stats.refutations);
-    line(report, "bus_refusals",
-         report->ring != NULL
-             ? metric_get(&bus_failures(report->ring)->refusals)
-             : 0);
-    line(report, "bus_links_lost",
-         report->ring != NULL
-             ? metric_get(&bus_failures(report->ring)->links_lost)
-             : 0);
-}
-
-/* Sums over the workers' coordinators. */
-static void
-info_coord(struct report *report)
-{
-    static const struct {
-        const char *name;
-        size_t at;
-    } rows[] = {
-        {"coordinator_local", offsetof(struct coord_stats, ops_local)},
-        {"coordinator_remote", offsetof(struct coord_stats, ops_remote)},
-        {"coordinator_throttled", offsetof(struct coord_stats, throttled)},
-        {"coordinator_served", offsetof(struct coord_stats, ops_served)},
-        {"quorum_failures", offsetof(struct coord_stats, noquorum)},
-        {"uncertain_writes", offsetof(struct coord_stats, uncertain)},
-        {"retries", offsetof(struct coord_stats, retries)},
-        {"exec_spanning", offsetof(struct coord_stats, exec_spanning)},
-        {"cross_transactions",
-         offsetof(struct coord_stats, cross_transactions)},
-        {"transaction_restarts",
-         offsetof(struct coord_stats, transaction_restarts)},
-        {"transactions_recovered",
-         offsetof(struct coord_stats, transactions_recovered)},
-        {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
-        {"sloppy_reads", offsetof(struct coord_stats, sloppy_reads)},
-        {"sloppy_writes", offsetof(struct coord_stats, sloppy_writes)},
-        {"abandoned_connections", offsetof(struct coord_stats, abandoned)},
-    };
-    uint32_t i, worker;
-
-    for (i = 0; i < ARRAY_LEN(rows); i++) {
-        uint64_t sum = 0;
-
-        for (worker = 0; worker < node_worker_count(report->node); worker++) {
-            struct coord *coord =
-                worker_coord(node_worker(report->node, worker));
-
-            if (coord == NULL) continue;
-            sum += metric_get((
-                const _Atomic uint64_t *)(const void *)((const char *)
-                                                            coord_stats(coord) +
-                                                        rows[i].at));
-        }
-        line(report, rows[i].name, sum);
-    }
-}
-
-static void
-info_locality(struct report *report)
-{
-    uint64_t reads = 0, local = 0, bytes = 0, cross_rack = 0;
-
-    for (uint32_t i = 0; i < node_worker_count(report->node); i++) {
-        const struct worker *worker = node_worker(report->node, i);
-
-        if (worker_coord(worker) == NULL || worker_bus(worker) == NULL)
-            continue;
-        local += coord_stats(worker_coord(worker))->local_reads;
-        reads += coord_stats(worker_coord(worker))->reads;
-        cross_rack += worker_bus(worker)->cross_rack_bytes;
-        bytes += worker_bus(worker)->received_bytes;
-    }
-    line(report, "owner_reads", reads);
-    line(report, "local_reads", local);
-    line(report, "local_reads_percent",
-         100 * min_u64(local, reads) / max_u64(reads, 1));
-    line(report, "read_leases_refused", report->status->refused_leases);
-    line(report, "read_lease_held_commits", report->status->held_commits);
-    line(report, "bus_input_bytes", bytes);
-    line(report, "cross_rack_input_bytes", cross_rack);
-}
-
-static void
-info_sets(struct report *report)
-{
-    /* Of mechanisms that earlier releases had. */
-    static const char *const retired[] = {"fetches",      "read_repairs",
-                                          "loans",        "hedged_wins",
-                                          "stale_writes", "short_tenures"};
-    const struct sets_status *status = report->status;
-    uint32_t i;
-
-    line(report, "replica_sets", status->count);
-    line(report, "replica_sets_led", status->led);
-    line(report, "replica_set_elections", status->elections);
-    line(report, "replica_set_locked_usec",
-         (uint64_t)((double)status->locked_ticks / ticks_per_us));
-    line(report, "replica_set_takeovers", status->takeovers);
-    line(report, "replica_set_helped_lanes", 0); /* for old dashboards */
-    line(report, "replica_set_repairs", status->repairs);
-    line(report, "replica_set_backlog_bytes", status->backlog_bytes);
-    line(report, "transactions_prepared", report->totals.prepares.count);
-    line(report, "transactions_stuck", report->totals.prepares.stuck);
-    line(report, "copies_sent", report->totals.entries_sent);
-    line(report, "copies_taken", report->totals.entries_applied);
-    line(report, "quorum_wait_ms", status->waited_ms);
-    line(report, "standin_writes", status->standin_writes);
-    line(report, "hints_sent", status->hints_sent);
-    line(report, "hints_taken", status->hints_taken);
-    line(report, "hints_delivered", status->hints_delivered);
-    line(report, "hints_pending_count", status->hint_count);
-    line(report, "hints_pending_bytes", status->hint_bytes);
-    line(report, "repair_keys", repaired_keys(status));
-    line(report, "repair_bytes", status->sent_bytes);
-    line(report, "repair_record_bytes", status->repair.record_bytes);
-    for (i = 0; i < ARRAY_LEN(retired); i++)
-        line(report, retired[i], 0);
-}
-
-static void
-info_tombstones(struct report *report)
-{
-    struct shed_stats stats = shed_stats(report->call->store);
-
-    line(report, "tombstone_bytes", stats.dead_bytes + stats.receipt_bytes);
-    line(report, "element_stamp_bytes", stats.mark_bytes);
-    line(report, "tombstones_shed", stats.shed_count);
-    line(report, "late_writes_evicted", stats.late_evicted);
-    line(report, "late_writes_kept", stats.late_kept);
-}
-
-static void
-info_replica(struct report *report)
-{
-    const struct ring_view *view = report->view;
-    struct figures figures = own_figures(report);
-    uint32_t slots = store_slot_count(report->call->store);
-    struct store_ring_stats stats;
-
-    store_ring_stats(report->call->store, &stats);
-    line(report, "ring_owned",
-         report->ring == NULL     ? slots
-         : report->shares != NULL ? report->shares[report->self].owned
-                                  : 0);
-    line(report, "ring_pending", report->pending_slots);
-    line(report, "ring_unsettled", figures.unsettled);
-    line(report, "ring_partial_slots", partial_slots(report));
-    line(report, "ring_dirty_slots", figures.dirty);
-    line(report, "replication_n", topology_host_copies(report->ring));
-    line(report, "replication_r", view != NULL ? view->read_quorum : 1);
-    line(report, "replication_w", view != NULL ? view->write_quorum : 1);
-    line(report, "conflicts", stats.conflicts);
-    line(report, "siblings_lost", stats.siblings_lost);
-    info_tombstones(report);
-    line(report, "conditional_writes_safe",
-         view != NULL && atomic_load(&view->is_conditional_safe));
-}
-
-static void
-put_info(struct report *report)
-{
-    buf_must_printf(&report->call->env->scratch, "ring_name:%s\r\n",
-                    ring_name(report));
-    line(report, "ring_enabled", report->ring != NULL);
-    line(report, "ring_ready", readiness_obstacle(report->node) == NULL);
-    info_members(report);
-    info_gossip(report);
-    info_replica(report);
-    info_sets(report);
-    info_locality(report);
-    datacenters_info(report->ring, &report->call->env->scratch);
-    info_coord(report);
-    timing_info(worker_of_call(report->call), &report->call->env->scratch);
-    vitals_info(report->node, &report->call->env->scratch);
-}
-
 void
 report_ring(struct cmd_call *call, enum cmd_ring_report what)
 {
@@ -1000,7 +619,7 @@ report_ring(struct cmd_call *call, enum cmd_ring_report what)
     report_init(&report, call);
     switch (what) {
     case CMD_RING_NODES:
-        count_shares(&report);
+        report_count_shares(&report);
         put_nodes(&report);
         break;
     case CMD_RING_MAP: put_map(&report); break;
@@ -1012,12 +631,12 @@ report_ring(struct cmd_call *call, enum cmd_ring_report what)
     case CMD_RING_HINTS: put_hints(&report); break;
     case CMD_RING_REPAIR: put_repair(&report); break;
     case CMD_RING_STATUS:
-        count_shares(&report);
+        report_count_shares(&report);
         put_status(&report);
         break;
     case CMD_RING_INFO:
-        count_shares(&report);
-        put_info(&report);
+        report_count_shares(&report);
+        report_info(&report);
         break;
     }
     mem_free(report.shares);

@@ -11,33 +11,23 @@
 #include "system/server/server.h"
 
 #include "base/err.h"
-#include "base/lock.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
-#include "node/evict.h"
 #include "node/reports/mistakes.h"
-#include "node/reports/vitals.h"
-#include "node/services/autoscale/scaler.h"
 #include "node/storage/log.h"
-#include "node/storage/save.h"
 #include "node/topology_host.h"
 #include "redis/command/acl/user_file.h"
-#include "storage/store/eviction/pressure.h"
 #include "system/admin/http.h"
 #include "system/os/disk/log_file.h"
-#include "system/os/disk/log_reads.h"
 #include "system/os/disk/small_file.h"
 #include "system/os/loop/loop.h"
-#include "system/os/net/errand.h"
-#include "system/os/net/tls.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/crash.h"
 #include "system/os/process/hook.h"
 #include "system/os/process/process.h"
 #include "system/os/process/signals.h"
 #include "system/server/acl_file.h"
-#include "system/server/backup_files.h"
 #include "system/server/config_file.h"
 #include "system/server/identity.h"
 #include "system/server/log_loader.h"
@@ -49,61 +39,24 @@
 #include "system/server/prepare.h"
 #include "system/server/reload.h"
 #include "system/server/ring_setup.h"
-#include "system/server/ring_watch.h"
 #include "system/server/saver.h"
+#include "system/server/server_effects.h"
+#include "system/server/server_hooks.h"
+#include "system/server/server_state.h"
 #include "system/server/start_errors.h"
 #include "system/server/start_timer.h"
 #include "system/server/tls_setup.h"
 #include "system/server/trainer.h"
 #include "system/server/upgrade.h"
-#include "system/server/usable_cores.h"
 #include "system/server/wall_time.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <limits.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
-
-struct server {
-    struct settings *settings;
-    struct loops *loops;
-    struct node *node;
-    struct identity identity;
-    struct ring_setup ring;
-    struct saver saver;
-    struct pause_meter *pause_meter;
-    struct chore *trainer;
-    struct log_setup log;
-    struct tls_setup tls;
-    struct mistakes *mistakes;
-    int64_t disk_due_ms;              /* when its free space is next measured */
-    _Atomic enum store_policy policy; /* as last given to the store */
-    struct upgrade upgrade;
-    struct user_list users; /* of its files, as at the start */
-    struct hook hook;
-    struct usable_cores cores;
-    struct http *http;
-    struct reload reload;
-    struct ring_watch ring_watch;
-    struct start_timer *start_timer;
-    char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
-    char executable[PATH_MAX];
-    struct lock rewrite_lock;
-    uint32_t worker_count;
-    uint64_t program_bytes; /* resident pages of files without a log */
-    int daemon_fd, signal_fd;
-    bool has_pid_file;
-    bool is_serving; /* the workers have been started */
-    struct memory_watch memory_watch;
-    bool is_unsaved;         /* the snapshot at its stop has failed */
-    _Atomic bool has_failed; /* while it was serving already */
-};
 
 /* ---- configuration ---- */
 
@@ -129,441 +82,6 @@ remember_paths(struct server *server, const struct options *options)
     if (strcmp(last, "-") != 0 && realpath(last, server->config_file) == NULL) {
         server->config_file[0] = '\0';
     }
-}
-
-/* ---- effects: called by workers ---- */
-
-static bool
-on_post(void *self, uint32_t from, uint32_t to, struct message *message)
-{
-    struct server *server = self;
-
-    (void)from;
-    return loops_post(server->loops, to, message);
-}
-
-static int64_t
-on_resumed_ms(void *self)
-{
-    return loops_resumed_ms(((struct server *)self)->loops);
-}
-
-static void
-on_wake(void *self, uint32_t worker, struct session *session)
-{
-    struct server *server = self;
-
-    loops_wake(server->loops, worker, session);
-}
-
-static void
-on_shutdown(void *self)
-{
-    struct server *server = self;
-
-    loops_stop(server->loops);
-}
-
-static int64_t
-on_lease_clock(void *self)
-{
-    (void)self;
-    return clock_boot_ms();
-}
-
-static const char *
-on_config_rewrite(void *self)
-{
-    struct server *server = self;
-    const char *error;
-
-    if (server->config_file[0] == '\0') {
-        return "The server is running without a config file";
-    }
-    lock_take(&server->rewrite_lock);
-    error = config_file_rewrite(server->settings, server->config_file);
-    lock_drop(&server->rewrite_lock);
-    if (error == NULL) reload_note_rewrite(&server->reload);
-    return error;
-}
-
-static const char *
-on_read_acl_file(void *self, struct buf *text)
-{
-    const struct server *server = self;
-
-    return acl_file_read(server->settings, AT_FDCWD, text);
-}
-
-static const char *
-on_write_acl_file(void *self, struct bytes text)
-{
-    const struct server *server = self;
-
-    return acl_file_write(server->settings, text);
-}
-
-/* In import-mode, keys neither expire nor are evicted. */
-/* Return true if the store has got another policy, and that one evicts. */
-static bool
-apply_memory_limit(struct server *server)
-{
-    const struct settings *settings = server->settings;
-    struct store *store = node_shared(server->node)->store;
-    bool imports = settings_int(settings, SETTING_IMPORT_MODE) != 0;
-    enum store_policy policy =
-        imports ? POLICY_NOEVICTION
-                : (enum store_policy)settings_int(settings,
-                                                  SETTING_MAXMEMORY_POLICY);
-
-    if (imports) cmd_expect_held_keys(node_shared(server->node));
-    store_hold_expired(store, imports, wall_time_ms(server->node));
-    store_approach_limit(
-        store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY), policy);
-    return atomic_exchange(&server->policy, policy) != policy &&
-           policy != POLICY_NOEVICTION;
-}
-
-static void
-apply_packing(struct server *server)
-{
-    store_compress_cold(
-        node_shared(server->node)->store,
-        settings_int(server->settings, SETTING_RDBCOMPRESSION) != 0);
-}
-
-static const char *
-on_config_refused(void *self, enum setting id)
-{
-    const struct server *server = self;
-    char why[TLS_WHY_BYTES];
-
-    if (settings_is_tls(id) && !tls_setup_check_change(&server->tls, why)) {
-        log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
-        return "Unable to update TLS configuration. Check server logs.";
-    }
-    if (id == SETTING_APPENDONLY) return log_setup_refusal(&server->log);
-    return id == SETTING_DIR ? prepare_refuses_directory(server->settings)
-                             : NULL;
-}
-
-static void
-on_config_changed(void *self, enum setting id)
-{
-    struct server *server = self;
-    const struct settings *settings = server->settings;
-
-    if (id == SETTING_LOGLEVEL) {
-        log_set_level((enum log_level)settings_int(settings, id));
-    } else if (id == SETTING_MAXMEMORY || id == SETTING_MAXMEMORY_POLICY ||
-               id == SETTING_IMPORT_MODE) {
-        if (apply_memory_limit(server)) evict_note_new_policy(server->node);
-    } else if (id == SETTING_RDBCOMPRESSION) {
-        apply_packing(server);
-    } else if (id == SETTING_MAXCLIENTS) {
-        uint64_t wanted = (uint64_t)settings_int(settings, id);
-
-        if (prepare_files(settings) < wanted) {
-            log_line(LOG_LEVEL_WARNING,
-                     "maxclients %" PRIu64
-                     ": the open-file limit is too low, so some connections "
-                     "will fail; raise 'ulimit -n'",
-                     wanted);
-        }
-        if (settings_int(settings, SETTING_DISK_MAX_BYTES) > 0 &&
-            server->log.disk != NULL)
-            log_reads_allow(log_disk_reads(server->log.disk),
-                            prepare_tier_files(settings));
-    } else if (settings_is_tls(id)) {
-        (void)tls_setup_load(&server->tls);
-    } else if (id == SETTING_BIND_SOURCE_ADDR) {
-        ring_setup_source(settings, server->loops);
-    } else if (id == SETTING_TCP_KEEPALIVE) {
-        loops_keepalive(server->loops, settings_int(settings, id));
-    } else if (id == SETTING_OOM_SCORE_ADJ ||
-               id == SETTING_OOM_SCORE_ADJ_VALUES) {
-        prepare_oom_score(settings);
-    } else if (id == SETTING_APPENDONLY || id == SETTING_APPENDFSYNC ||
-               id == SETTING_SAVE) {
-        log_setup_changed(&server->log, id);
-    } else if (id == SETTING_DIR) {
-        if (prepare_directory(server->settings) != ERR_OK) {
-            log_line(LOG_LEVEL_WARNING, "dir: %s", strerror(errno));
-        }
-    }
-}
-
-static void
-on_bus_connect(void *self, uint32_t worker, struct link *link, const char *host,
-               uint16_t port)
-{
-    struct server *server = self;
-
-    loops_bus_connect(server->loops, worker, link, host, port);
-}
-
-static bool
-on_resolve_seed(void *self, uint32_t seed, const char *host)
-{
-    struct server *server = self;
-
-    return loops_resolve_seed(server->loops, seed, host);
-}
-
-static void
-on_bus_wake(void *self, uint32_t worker, struct link *link)
-{
-    struct server *server = self;
-
-    loops_bus_wake(server->loops, worker, link);
-}
-
-static bool
-on_save(void *self, enum node_file file, struct bytes bytes)
-{
-    struct server *server = self;
-
-    return saver_write(&server->saver, file, bytes);
-}
-
-static void
-on_require_level(void *self, uint32_t level)
-{
-    struct server *server = self;
-    char why[256];
-
-    log_line(LOG_LEVEL_NOTICE, "the ring is at feature level %" PRIu32, level);
-    if (identity_set_version(&server->identity, level, why) != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING,
-                 "%s: the feature level was not recorded; do not start an "
-                 "older release in this directory",
-                 why);
-    }
-}
-
-static void
-on_save_soon(void *self)
-{
-    struct server *server = self;
-
-    saver_wake(&server->saver);
-}
-
-static void
-on_save_members_later(void *self, struct bytes bytes)
-{
-    struct server *server = self;
-
-    saver_queue_members(&server->saver, bytes);
-}
-
-static void
-on_random(void *self, void *out, size_t size)
-{
-    (void)self;
-    process_random(out, size);
-}
-
-static void
-on_read(void *self, uint32_t worker, struct value_read *read)
-{
-    struct server *server = self;
-
-    loops_read(server->loops, worker, read);
-}
-
-static void
-on_log_kick(void *self)
-{
-    struct server *server = self;
-
-    log_setup_kick(&server->log);
-}
-
-static bool
-on_open_save_log(void *self)
-{
-    return log_setup_open_temporary(&((struct server *)self)->log);
-}
-
-static void
-on_close_save_log(void *self)
-{
-    log_setup_close_temporary(&((struct server *)self)->log);
-}
-
-static void
-on_retire_rdb(void *self)
-{
-    rdb_load_retire(&((struct server *)self)->log.rdb);
-}
-
-static void
-on_log(void *self, const char *line)
-{
-    (void)self;
-    log_line(LOG_LEVEL_NOTICE, "%s", line);
-}
-
-static void
-on_hook_start(void *self, const char *command, struct bytes input,
-              int64_t timeout_ms)
-{
-    hook_start(&((struct server *)self)->hook, command, input, timeout_ms);
-}
-
-static const char *
-on_hook_poll(void *self)
-{
-    return hook_poll(&((struct server *)self)->hook);
-}
-
-/* ---- hooks: called by worker 0's loop ---- */
-
-/* As in Redis, a second SIGINT insists. A second SIGTERM does not. */
-static void
-stop_on_signal(struct server *server, int number)
-{
-    int64_t options = settings_int(
-        server->settings, number == SIGINT ? SETTING_SHUTDOWN_ON_SIGINT
-                                           : SETTING_SHUTDOWN_ON_SIGTERM);
-    bool insists = number == SIGINT && (node_is_stopping(server->node) ||
-                                        save_is_stopping(server->node));
-
-    if (!insists && save_before_stop(server->node, options)) return;
-    (void)worker_stop(node_worker(server->node, 0),
-                      insists || (options & SHUTDOWN_NOW) != 0);
-}
-
-static void
-reload_files(struct server *server, const char *cause)
-{
-    log_line(LOG_LEVEL_NOTICE, "%s: reloading", cause);
-    reload_apply(&server->reload, server->node);
-    if (tls_setup_is_on(server->settings)) (void)tls_setup_load(&server->tls);
-}
-
-static void
-on_signal(void *self, int number)
-{
-    struct server *server = self;
-
-    if (number == SIGTERM || number == SIGINT) {
-        log_line(LOG_LEVEL_WARNING, "received %s: stopping",
-                 number == SIGTERM ? "SIGTERM" : "SIGINT");
-        start_timer_stop(server->start_timer);
-        process_notify("STOPPING=1\n");
-        stop_on_signal(server, number);
-    } else if (number == SIGUSR1) {
-        if (log_file_reopen() != ERR_OK) {
-            log_line(LOG_LEVEL_WARNING, "cannot reopen the log file: %s",
-                     strerror(errno));
-        } else {
-            log_line(LOG_LEVEL_NOTICE, "log file reopened");
-        }
-    } else {
-        reload_files(server, "received SIGHUP");
-    }
-}
-
-/*
- * What counts for maxmemory is what only this process can give back: its own
- * memory, and the program. Pages of the log belong to the kernel, which takes
- * them when it needs them; they are resident while somebody writes or reads
- * there, and no eviction of keys would change that.
- */
-static void
-leave_out_log(struct server *server, struct process_use *use)
-{
-    const struct cmd_shared *shared = node_shared(server->node);
-
-    if (atomic_load(&shared->log) == NULL &&
-        !atomic_load(&shared->loading.is_on))
-        server->program_bytes = use->file_bytes;
-    if (use->file_bytes > server->program_bytes)
-        use->rss_bytes -= use->file_bytes - server->program_bytes;
-}
-
-static void
-tick_tls(struct server *server, struct process_facts *facts)
-{
-    struct loop_tls_counts counts = loops_tls_counts(server->loops);
-
-    tls_setup_tick(&server->tls, clock_mono_ms());
-    reload_poll_secret(&server->reload, clock_mono_ms());
-    atomic_store(&facts->tls_expiry_s,
-                 atomic_load(&server->tls.expiry.first_s));
-    mistakes_note_near_expiry(
-        server->node,
-        tls_expiry_near_end_s(&server->tls.expiry,
-                              (int64_t)(clock_wall_us() / 1000000)));
-    atomic_store(&facts->tls_failures, counts.failures);
-    atomic_store(&facts->tls_bytes, tls_memory_bytes());
-    atomic_store(&facts->tls_links, counts.tls_links);
-    atomic_store(&facts->plain_links, counts.plain_links);
-}
-
-static void
-tick_disk(struct server *server)
-{
-    enum { EVERY_MS = 5000 };
-    struct statvfs disk;
-
-    if (clock_mono_ms() < server->disk_due_ms) return;
-    server->disk_due_ms = clock_mono_ms() + EVERY_MS;
-    /* As in df's percentage, reserved blocks are neither used nor free. */
-    if (statvfs(".", &disk) == 0)
-        vitals_note_disk(server->node, disk.f_bavail * disk.f_frsize,
-                         (disk.f_blocks - disk.f_bfree + disk.f_bavail) *
-                             disk.f_frsize);
-}
-
-static void
-stop_as_failed(struct server *server)
-{
-    atomic_store(&server->has_failed, true);
-    loops_stop(server->loops);
-}
-
-static uint64_t
-on_tick(void *self)
-{
-    struct server *server = self;
-    struct process_facts *facts = &node_shared(server->node)->facts;
-    struct process_use use;
-
-    tick_tls(server, facts);
-    tick_disk(server);
-    if (ring_watch_poll(&server->ring_watch, server->settings,
-                        server->reload.directory, clock_mono_ms()))
-        reload_files(server, "the ring file has changed");
-    if (server->is_serving && !server->has_failed &&
-        !reload_tick(&server->reload, server->node))
-        stop_as_failed(server);
-    default_save_tick(&server->reload.default_save, server->node,
-                      server->identity.dir_fd);
-    start_timer_set_saving(server->start_timer, save_is_stopping(server->node));
-    if (server->is_serving) mistakes_tick(server->node);
-    if (server->is_serving)
-        memory_watch_refill(&server->memory_watch, server->node);
-    saver_tick(&server->saver);
-    if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
-    if (scaler_needs_cores(server->node))
-        scaler_set_cores(server->node,
-                         usable_cores_get(&server->cores, server->loops,
-                                          server->worker_count));
-    process_use(&use);
-    leave_out_log(server, &use);
-    atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,
-                          memory_order_relaxed);
-    if (use.rss_bytes > metric_get(&facts->rss_peak_bytes)) {
-        atomic_store_explicit(&facts->rss_peak_bytes, use.rss_bytes,
-                              memory_order_relaxed);
-    }
-    atomic_store_explicit(&facts->cpu_user_us, use.user_us,
-                          memory_order_relaxed);
-    atomic_store_explicit(&facts->cpu_sys_us, use.sys_us, memory_order_relaxed);
-    return use.rss_bytes;
 }
 
 /* ---- start ---- */
@@ -609,7 +127,7 @@ fill_facts(struct server *server)
     }
     (void)snprintf(facts->supervised, sizeof(facts->supervised), "%s",
                    supervised_by(server->settings));
-    (void)on_tick(server);
+    (void)server_hooks_tick(server);
 }
 
 /* Keys are served from now on; by any thread. */
@@ -640,7 +158,8 @@ on_started(void *self)
 static int
 make_loops(struct server *server)
 {
-    const struct loop_hooks hooks = {on_signal, on_tick, server, on_started};
+    const struct loop_hooks hooks = {server_hooks_signal, server_hooks_tick,
+                                     server, on_started};
     int err = loops_new(&server->loops, server->worker_count, &hooks);
 
     if (err != ERR_OK) {
@@ -711,39 +230,7 @@ make_node(struct server *server)
         .ring = server->ring.has_bus ? &server->ring.ring : NULL,
         .catalog = buf_bytes(&server->ring.catalog),
         .users = &server->users,
-        .effects = {.post = on_post,
-                    .wake = on_wake,
-                    .shutdown = on_shutdown,
-                    .lease_clock_ms = on_lease_clock,
-                    .config_rewrite = on_config_rewrite,
-                    .read_acl_file = on_read_acl_file,
-                    .write_acl_file = on_write_acl_file,
-                    .config_refused = on_config_refused,
-                    .config_changed = on_config_changed,
-                    .bus_connect = on_bus_connect,
-                    .bus_wake = on_bus_wake,
-                    .resolve_seed = on_resolve_seed,
-                    .save = on_save,
-                    .require_level = on_require_level,
-                    .save_soon = on_save_soon,
-                    .save_members_later = on_save_members_later,
-                    .random = on_random,
-                    .read = on_read,
-                    .log_kick = on_log_kick,
-                    .open_save_log = on_open_save_log,
-                    .close_save_log = on_close_save_log,
-                    .retire_rdb = on_retire_rdb,
-                    .backup = &backup_files,
-                    .backup_self = &server->log,
-                    .log = on_log,
-                    .hook_start = on_hook_start,
-                    .hook_poll = on_hook_poll,
-                    .has_hung_up = loops_has_hung_up,
-                    .resumed_ms = on_resumed_ms,
-                    .errand_start = errand_start,
-                    .errand_poll = errand_poll,
-                    .errand_release = errand_release,
-                    .self = server},
+        .effects = server_effects(server),
     };
 
     memcpy(config.name, server->identity.node_id, sizeof(config.name));
@@ -754,8 +241,8 @@ make_node(struct server *server)
     server->node = node_new(&config);
     node_shared(server->node)->read_wall_us = wall_time_us;
     buf_deinit(&server->ring.catalog);
-    (void)apply_memory_limit(server);
-    apply_packing(server);
+    (void)server_effects_apply_memory_limit(server);
+    server_effects_apply_compression(server);
     fill_facts(server);
     start_timer_watch(server->start_timer, &node_shared(server->node)->loading);
 }
@@ -821,7 +308,7 @@ on_loaded(void *self, bool is_ok)
     if (is_ok) {
         tell_ready(server);
     } else {
-        stop_as_failed(server);
+        server_hooks_fail(server);
     }
 }
 

@@ -171,6 +171,7 @@ read_json_field(struct document *document, const struct schema_field *field,
 {
     enum document_status status = select_path(document, field->path);
     size_t start = document->converted.used, i;
+    bool is_vector = field->type == SCHEMA_VECTOR;
     struct doc_children children;
     struct doc_value value;
     struct doc_node child;
@@ -180,12 +181,14 @@ read_json_field(struct document *document, const struct schema_field *field,
             status = add_value(document, field, &value, found);
             continue;
         }
+        if (is_vector) *found = BYTES_LIT("");
         doc_children_open(&children, &value);
         while (status == DOCUMENT_OK && doc_children_next(&children, &child))
-            status = add_value(document, field, &child.value, found);
+            status = is_vector
+                         ? add_number(document, field, &child.value)
+                         : add_value(document, field, &child.value, found);
     }
-    if (status == DOCUMENT_OK && field->type == SCHEMA_VECTOR &&
-        found->data != NULL &&
+    if (status == DOCUMENT_OK && is_vector && found->data != NULL &&
         !document_is_vector(field, buf_rest(&document->converted, start)))
         return DOCUMENT_MALFORMED;
     return status;
@@ -242,6 +245,7 @@ document_show(struct document *document, struct bytes path, struct buf *out)
     enum document_status status;
     struct doc_value value;
     struct element element;
+    char text[64];
 
     if (!document->schema->is_json)
         return collection_find(document->collection, path, &element)
@@ -258,6 +262,8 @@ document_show(struct document *document, struct bytes path, struct buf *out)
             return buf_add(out, value.kind == DOC_TRUE ? "1" : "0", 1);
         if (value.kind == DOC_STRING)
             return buf_add(out, value.text.data, value.text.size);
+        if (value.kind == DOC_DOUBLE)
+            return buf_add(out, text, number_format_double(text, value.real));
     }
     doc_print(&printer, &value);
     return printer.has_failed ? ERR_MEMORY : ERR_OK;

@@ -13,6 +13,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { ANY_FIELD = -1 };
 enum { COST_COLUMN, COST_TEXT, COST_VECTOR, COST_COUNT };
@@ -41,6 +42,16 @@ fail_syntax(struct expression *parser, const char *expected)
     keywords_fail(parser->in, "ERR Syntax error at offset %zu: expected %s",
                   parser->at, expected);
     parser->at = parser->text.size;
+}
+
+/* A short text can use a long parameter many times, so each use counts. */
+static bool
+grow(struct expression *parser, size_t size)
+{
+    parser->size += size;
+    if (parser->size <= QUERY_BYTES_MAX) return true;
+    fail(parser, "ERR the query with its parameters is longer than 16 MiB");
+    return false;
 }
 
 void *
@@ -256,12 +267,13 @@ static struct bytes
 take_parameter(struct expression *parser)
 {
     struct bytes name = take_word(parser);
-    uint32_t i;
+    const struct bytes *pair = NULL;
 
-    for (i = 0; i < parser->param_count; i += 2)
-        if (bytes_equal(parser->params[i], name)) return parser->params[i + 1];
-    fail_about(parser, "No such parameter `", name, "`");
-    return BYTES_LIT("");
+    if (parser->params != NULL)
+        pair = bsearch(&name, parser->params, parser->param_count,
+                       2 * sizeof(name), words_compare);
+    if (pair == NULL) fail_about(parser, "No such parameter `", name, "`");
+    return pair != NULL && grow(parser, pair[1].size) ? pair[1] : BYTES_LIT("");
 }
 
 /* A number, a name or a hint. */
@@ -767,6 +779,7 @@ expression_parse(struct expression *parser)
 
     query->nodes = mem_must_zero(sizeof(*query->nodes));
     query->node_count = 1;
+    (void)grow(parser, parser->text.size);
     skip_punctuation(parser);
     if (!is_at_end(parser)) query->root = parse_union(parser, ANY_FIELD);
     if (query->root == 0)

@@ -11,8 +11,9 @@ struct expression {
     struct query *query;
     struct keywords *in; /* receives the errors */
     struct bytes text;
-    const struct bytes *params; /* names and values in turn */
-    uint32_t param_count;       /* of both */
+    struct bytes *params; /* names and values in turn, sorted by name */
+    uint32_t param_count; /* of pairs */
+    size_t size;          /* of the text and the values put into it so far */
     size_t at;
     uint32_t depth;
 };

@@ -210,6 +210,7 @@ struct content {
     struct query *query;
     struct document *document;
     struct buf *out;
+    uint64_t bytes_max;
     bool has_failed;
 };
 
@@ -220,7 +221,8 @@ add_part(struct content *content, struct bytes part)
 
     bytes_put_little(size, part.size, sizeof(size));
     if (buf_add(content->out, size, sizeof(size)) != ERR_OK ||
-        buf_add(content->out, part.data, part.size) != ERR_OK)
+        buf_add(content->out, part.data, part.size) != ERR_OK ||
+        content->out->used > content->bytes_max)
         content->has_failed = true;
 }
 
@@ -241,19 +243,24 @@ static void
 add_path(struct content *content, struct bytes name, struct bytes path)
 {
     struct buf *out = content->out;
-    size_t start = out->used, value;
+    size_t start = out->used, value = start + 8 + name.size;
     int status;
 
-    add_part(content, name);
-    add_part(content, BYTES_LIT(""));
     if (content->has_failed) return;
-    value = out->used;
-    status = document_show(content->document, path, out);
+    /* The value may be missing, so the name alone must not hit the limit. */
+    status = buf_reserve(out, 8 + name.size);
+    if (status == ERR_OK) {
+        bytes_put_little(out->data + start, name.size, 4);
+        memcpy(out->data + start + 4, name.data, name.size);
+        out->used = value;
+        status = document_show(content->document, path, out);
+    }
     if (status == ERR_OK)
         bytes_put_little(out->data + value - 4, out->used - value, 4);
     else
         out->used = start;
-    content->has_failed = status == ERR_MEMORY;
+    content->has_failed =
+        status == ERR_MEMORY || out->used > content->bytes_max;
 }
 
 static void
@@ -312,9 +319,11 @@ add_all(struct content *content)
 }
 
 bool
-match_content(struct query *query, struct document *document, struct buf *out)
+match_content(struct query *query, struct document *document,
+              uint64_t bytes_max, struct buf *out)
 {
-    struct content content = {query, document, out, false};
+    struct content content = {query, document, out,
+                              bytes_max > 0 ? bytes_max : UINT64_MAX, false};
     uint32_t i;
 
     if (!query->has_content) return true;

@@ -31,8 +31,9 @@ int match_compare(const struct query *query, struct bytes sort,
                   struct bytes other_key);
 
 /* Append what a result shows of the document: names and values in turn, each
- * after its size in four little-endian bytes. Return false without memory. */
+ * after its size in four little-endian bytes. Return false without memory, or
+ * once `out` holds more than `bytes_max`, unless that is 0. */
 WARN_UNUSED bool match_content(struct query *query, struct document *document,
-                               struct buf *out);
+                               uint64_t bytes_max, struct buf *out);
 
 #endif

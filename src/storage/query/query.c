@@ -6,31 +6,50 @@
 #include "base/memory.h"
 #include "storage/query/expression.h"
 
+#include <stdlib.h>
+
 /* What can be resolved only after the query, which needs the parameters. */
 struct pending {
     struct bytes sort_by; /* `data` is NULL without SORTBY */
     int64_t offset, count;
 };
 
+/* As in Redis, a name is returned only once. */
+static void
+add_return(struct expression *parser, struct bytes source, struct bytes name)
+{
+    struct query *query = parser->query;
+    struct query_return *returns;
+    uint32_t i;
+
+    for (i = 0; i < query->return_count; i++)
+        if (bytes_equal(query->returns[i].name, name)) return;
+    if (i == QUERY_RETURNS_MAX) {
+        keywords_fail(parser->in, "ERR RETURN has at most 1024 fields");
+        return;
+    }
+    returns = mem_must_array(query->returns, (i | 7) + 1, sizeof(*returns));
+    returns[i].source = expression_keep(parser, source);
+    returns[i].name = expression_keep(parser, name);
+    query->returns = returns;
+    query->return_count++;
+}
+
 static void
 parse_returns(struct expression *parser)
 {
-    struct query *query = parser->query;
     struct keywords *in = parser->in;
     uint32_t count = keywords_count(in), end = in->left - count;
 
-    if (count == 0) query->has_content = false;
-    query->return_count = 0;
-    query->returns =
-        expression_allocate(parser, count * sizeof(*query->returns));
-    while (query->returns != NULL && in->left > end) {
-        struct query_return *field = &query->returns[query->return_count++];
+    if (count == 0) parser->query->has_content = false;
+    while (in->left > end) {
+        struct bytes source = keywords_value(in), name = source;
 
-        field->name = field->source =
-            expression_keep(parser, keywords_value(in));
-        if (in->left == end || !keywords_accept(in, "AS")) continue;
-        if (in->left == end) keywords_fail(in, "ERR AS needs a name");
-        field->name = expression_keep(parser, keywords_value(in));
+        if (in->left > end && keywords_accept(in, "AS")) {
+            if (in->left == end) keywords_fail(in, "ERR AS needs a name");
+            name = keywords_value(in);
+        }
+        add_return(parser, source, name);
     }
 }
 
@@ -38,16 +57,24 @@ static void
 parse_params(struct expression *parser)
 {
     struct keywords *in = parser->in;
-    uint32_t count = keywords_count(in);
+    uint32_t count = keywords_count(in), i;
+    struct bytes *params;
 
     if (count % 2 != 0 || parser->params != NULL) {
         keywords_fail(in, "ERR PARAMS needs one list of names and values");
         return;
     }
-    parser->params = in->args;
-    parser->param_count = count;
-    in->args += count;
-    in->left -= count;
+    params = expression_allocate(parser, count * sizeof(*params));
+    if (params == NULL) return;
+    for (i = 0; i < count; i++)
+        params[i] = keywords_value(in);
+    qsort(params, count / 2, 2 * sizeof(*params), words_compare);
+    for (i = 2; i < count; i += 2)
+        if (bytes_equal(params[i - 2], params[i]))
+            keywords_fail(in, "ERR Duplicate parameter `%.*s`",
+                          KEYWORDS_SHOWN(params[i]));
+    parser->params = params;
+    parser->param_count = count / 2;
 }
 
 static void
@@ -175,6 +202,7 @@ query_free(struct query *query)
     buf_deinit(&query->blocks);
     buf_deinit(&query->sort_value);
     words_deinit(&query->words);
+    mem_free(query->returns);
     mem_free(query->nodes);
     mem_free(query);
 }

@@ -13,7 +13,9 @@
 enum {
     QUERY_DEPTH_MAX = 32,
     QUERY_NODES_MAX = 65536,
+    QUERY_BYTES_MAX = 16 << 20, /* with its parameters put in */
     QUERY_VECTORS_MAX = 16,
+    QUERY_RETURNS_MAX = 1024,
     QUERY_RESULTS_MAX = 1000000,
 };
 

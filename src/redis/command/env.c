@@ -45,8 +45,8 @@ cmd_env_deinit(struct cmd_env *env)
     env->stats = NULL;
     mem_free(env->slots);
     mem_free(env->batch);
-    key_list_deinit(&env->keys);
-    key_list_deinit(&env->outer_keys);
+    key_locks_list_deinit(&env->keys);
+    key_locks_list_deinit(&env->outer_keys);
     local_nest_free(env->local_nest);
     if (env->branch_undo != NULL) saved_keys_deinit(env->branch_undo);
     mem_free(env->branch_undo);
@@ -74,9 +74,9 @@ out_limit(const struct settings *settings, enum output_class which)
 static void
 keys_trim(struct cmd_env *env)
 {
-    if (env->keys.room > KEYS_ROOM_KEPT) key_list_deinit(&env->keys);
+    if (env->keys.room > KEYS_ROOM_KEPT) key_locks_list_deinit(&env->keys);
     if (env->outer_keys.room > KEYS_ROOM_KEPT)
-        key_list_deinit(&env->outer_keys);
+        key_locks_list_deinit(&env->outer_keys);
 }
 
 /* Publishes the maxima, and makes room for those of a new second. */

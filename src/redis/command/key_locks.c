@@ -40,7 +40,7 @@ cmd_keys(const struct cmd_spec *spec, const struct bytes *args,
 }
 
 void
-key_list_deinit(struct key_list *list)
+key_locks_list_deinit(struct key_list *list)
 {
     mem_free(list->keys);
     mem_free(list->args);

@@ -36,7 +36,7 @@ uint32_t key_locks_target_db(const struct cmd_call *call,
                              const struct named_command *command);
 /* Call before and after a command runs others, so that its keys stay valid. */
 void key_locks_swap(struct cmd_env *env);
-void key_list_deinit(struct key_list *list);
+void key_locks_list_deinit(struct key_list *list);
 
 /* Prefetch the located keys. Call it before taking locks. */
 void key_locks_prefetch(struct cmd_call *call);

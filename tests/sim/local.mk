@@ -80,6 +80,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_nodes.c \
 	tests/sim/stories/ring_stories_outages.c \
 	tests/sim/stories/ring_stories_outnumbered.c \
+	tests/sim/stories/ring_stories_own_writes.c \
 	tests/sim/stories/ring_stories_partitions.c \
 	tests/sim/stories/ring_stories_permit.c \
 	tests/sim/stories/ring_stories_placement.c \

@@ -5,6 +5,7 @@ tests_unit_node_test_node_SOURCES = \
 	tests/unit/node/test_node.c \
 	tests/unit/node/test_pairs.c \
 	tests/unit/node/test_ring.c \
+	tests/unit/node/test_ring_settings.c \
 	tests/unit/node/test_shard_map.c
 tests_unit_node_test_node_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_node_test_node_LDADD = $(TEST_LDADD)

@@ -1,0 +1,491 @@
+/* A client sees its own provisional writes when a lost quorum returns. */
+#include "sim/stories/outage_scene.h"
+
+#include "cluster/replication/host/sets.h"
+
+#include <stdio.h>
+
+enum { LARGE_VALUES = 100 };
+
+/* Write large values to k's set, and name a key in a later slot than theirs. */
+static void
+delay_delivery(const struct scene *scene, char last[16])
+{
+    enum { BYTES = 100 * 1000 };
+    struct store *store = sim_store(scene->sim, scene->lone);
+    struct sets *sets = sim_sets(scene->sim, scene->lone);
+    uint64_t set = sets_id(sets, store_key(store, 0, BYTES_LIT("k")).slot);
+    uint32_t last_slot = store_slot_count(store) - 1;
+    struct buf line = {0};
+
+    while (sets_id(sets, last_slot) != set)
+        last_slot--;
+    last[0] = '\0';
+    for (uint32_t i = 0, count = 0; count < LARGE_VALUES || last[0] == '\0';
+         i++) {
+        char key[16];
+        uint32_t slot;
+
+        (void)snprintf(key, sizeof(key), "large%u", i);
+        slot = store_key(store, 0, bytes_str(key)).slot;
+        if (slot == last_slot) memcpy(last, key, sizeof(key));
+        if (slot == last_slot || sets_id(sets, slot) != set) continue;
+        line.used = 0;
+        buf_must_printf(&line, "SET %s %0*d", key, BYTES, 0);
+        buf_must_add(&line, "", 1);
+        SAYS(scene->sim, scene->others[1], line.data, "+OK\r\n");
+        count++;
+    }
+    buf_deinit(&line);
+}
+
+static void
+await_quorum(const struct scene *scene, uint32_t node)
+{
+    uint32_t slot =
+        store_key(sim_store(scene->sim, node), 0, BYTES_LIT("k")).slot;
+
+    for (uint32_t ms = 0; !sets_is_ordered(sim_sets(scene->sim, node), slot);
+         ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(scene->sim, 1);
+    }
+}
+
+/* The write is provisional, and the read follows the quorum's return at once.
+ */
+static void
+reads_own_write(bool is_at_owner, const char *write, const char *read,
+                const char *reply)
+{
+    struct scene scene = scene_of(&SLOPPY, 806);
+    uint32_t node = is_at_owner ? scene.lone : scene.others[0];
+
+    cut_for(&scene, LONG_MS);
+    if (strcmp(write, "FLUSHALL") == 0) /* it takes no stand-ins */
+        (void)sim_call_on(scene.sim, node, 0, "KULA.QUORUM W 1");
+    cr_assert(sim_call_on(scene.sim, node, 0, write)[0] != '-', "%s", write);
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (from != node || is_at_owner) {
+            sim_slow(scene.sim, from, scene.primary, 30);
+            sim_slow(scene.sim, from, scene.follower, 30);
+        }
+    }
+    sim_heal(scene.sim);
+    await_quorum(&scene, node);
+    SAYS(scene.sim, node, read, reply);
+    is_equal(scene.sim, NODES);
+    sim_free(scene.sim);
+}
+
+CASE(ring_outages, a_node_reads_its_own_writes_when_the_quorum_returns)
+{
+    for (uint32_t is_at_owner = 0; is_at_owner < 2; is_at_owner++) {
+        reads_own_write(is_at_owner, "SET k new", "GET k", "$3\r\nnew\r\n");
+        reads_own_write(is_at_owner, "DEL k", "SET k 1 NX", "+OK\r\n");
+        reads_own_write(is_at_owner, "MSET a 1 b 2 k 3", "MGET a b k",
+                        "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
+        reads_own_write(is_at_owner, "HSET {k}h f v", "HLEN {k}h", ":1\r\n");
+        reads_own_write(is_at_owner, "SET k new",
+                        "EVAL \"return redis.call('GET',KEYS[3])\" 3 a b k",
+                        "$3\r\nnew\r\n");
+        reads_own_write(is_at_owner, "FLUSHALL", "EXISTS k", ":0\r\n");
+    }
+}
+
+CASE(ring_outages, an_own_write_passes_a_long_delivery)
+{
+    struct scene scene = scene_of(&SLOPPY, 807);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    char key[16], line[32];
+
+    cut_for(&scene, LONG_MS);
+    delay_delivery(&scene, key);
+    (void)snprintf(line, sizeof(line), "SET %s new", key);
+    SAYS(sim, node, line, "+OK\r\n");
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (scene.away >> from & 1) continue;
+        sim_slow(sim, from, scene.primary, 100);
+        sim_slow(sim, from, scene.follower, 100);
+    }
+    sim_heal(sim);
+    await_quorum(&scene, node);
+    (void)snprintf(line, sizeof(line), "GET %s", key);
+    SAYS(sim, node, line, "$3\r\nnew\r\n");
+    cr_assert(store_count(sim_store(sim, scene.primary), 0) < LARGE_VALUES);
+    is_equal(sim, NODES);
+    sim_free(sim);
+}
+
+/* The holder finds the primary before the client's node hears of that. */
+CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
+{
+    struct scene scene = scene_of(&SLOPPY, 816);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    char key[16], line[32];
+
+    cut_for(&scene, LONG_MS);
+    delay_delivery(&scene, key);
+    (void)snprintf(line, sizeof(line), "HSET %s f v", key);
+    SAYS(sim, node, line, ":1\r\n");
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (from == node) continue;
+        sim_slow(sim, from, node, 100);
+        if (!(scene.away >> from & 1)) sim_slow(sim, from, scene.primary, 100);
+    }
+    sim_heal(sim);
+    sim_partition(sim, scene.away, 1U << node);
+    await_quorum(&scene, scene.lone);
+    (void)snprintf(line, sizeof(line), "HDEL %s f", key);
+    SAYS(sim, node, line, ":1\r\n");
+    sim_free(sim);
+}
+
+/* The client's node reaches a fork, and the primary only through a follower. */
+static struct scene
+scene_with_relay(void)
+{
+    struct scene scene = scene_of(&SLOPPY, 840);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    /* No side has a majority, so none declares the primary DOWN. */
+    sim_partition(sim, 1U << scene.others[1], 1U << node | 1U << scene.lone);
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nold\r\n");
+    sim_cut(sim, node, scene.follower, false);
+    sim_cut(sim, scene.follower, node, false);
+    for (uint32_t ms = 0; sim_call(sim, node, "SET k 5 XX")[0] == '-'; ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(sim, 1);
+    }
+    SAYS(sim, node, "GET k", "$1\r\n5\r\n");
+    return scene;
+}
+
+CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
+{
+    struct scene scene = scene_with_relay();
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    SAYS(sim, node, "INCR k", ":6\r\n");
+    /* The relay returns without keys or a quorum, so the fork serves again. */
+    sim_crash(sim, scene.follower, false);
+    sim_partition(sim, 1U << scene.primary, 1U << scene.follower);
+    (void)sim_run_for(sim, BLIP_MS);
+    sim_start(sim, scene.follower);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nold\r\n");
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    await_quorum(&scene, node);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    is_equal(sim, NODES);
+    sim_free(sim);
+}
+
+/* The relay stays reachable, so only its answer shows that it cannot serve. */
+CASE(ring_outages, a_relay_without_a_quorum_is_given_up)
+{
+    struct scene scene = scene_with_relay();
+    struct sim *sim = scene.sim;
+
+    sim_partition(sim, 1U << scene.primary, 1U << scene.follower);
+    (void)timed(sim, scene.others[0], "GET k", "$3\r\nold\r\n");
+    sim_free(sim);
+}
+
+/* A stand-in delivers the write, while the client's node finds only a fork. */
+CASE(ring_outages, a_committed_own_write_is_not_sought_in_a_fork)
+{
+    uint32_t tried = 0;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&SLOPPY, 817);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], other = scene.others[1 - i];
+
+        sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
+        cut_for(&scene, LONG_MS);
+        SAYS(sim, node, "SET k new", "+OK\r\n");
+        if (ring_info(sim, other, "sloppy_writes") > 0) {
+            sim_heal(sim);
+            sim_partition(sim, scene.away, 1U << node | 1U << scene.lone);
+            sim_partition(sim, 1U << other, 1U << scene.lone);
+            await_quorum(&scene, other);
+            (void)sim_run_for(sim, LONG_MS / 2);
+            sim_say(sim, node, 0, "GET k\r\n");
+            (void)sim_run_for(sim, 500);
+            sim_heal(sim);
+            hears(sim, node, 1, "$3\r\nnew\r\n");
+            tried++;
+        }
+        sim_free(sim);
+    }
+    cr_assert(eq(u32, tried, 1));
+}
+
+/* The client's node reaches only a stand-in, which passes the write on to the
+ * lone owner. Then it finds the primary, before that owner does. */
+CASE(ring_outages, an_own_write_is_awaited_from_a_holder_out_of_reach)
+{
+    uint32_t tried = 0;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&SLOPPY, 817);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], other = scene.others[1 - i];
+
+        sim_partition(sim, 1U << scene.lone, 1U << node);
+        cut_for(&scene, LONG_MS);
+        SAYS(sim, node, "SET k new", "+OK\r\n");
+        if (ring_info(sim, scene.lone, "sloppy_writes") > 0) {
+            cr_assert(
+                lt(i64, timed(sim, node, "GET k", "$3\r\nnew"), AT_ONCE_MS));
+            sim_heal(sim);
+            sim_partition(sim, scene.away | 1U << node,
+                          1U << scene.lone | 1U << other);
+            await_quorum(&scene, node);
+            sim_say(sim, node, 0, "GET k\r\n");
+            (void)sim_run_for(sim, 500);
+            sim_heal(sim);
+            hears(sim, node, 1, "$3\r\nnew\r\n");
+            tried++;
+        }
+        sim_free(sim);
+    }
+    cr_assert(eq(u32, tried, 1));
+}
+
+/* The client's node sends its reads to the owner in its rack. That owner comes
+ * into its reach before it has found the primary. */
+CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)
+{
+    static const struct sim_ring RACKS = {.replicas = 3, .racks = 3};
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&RACKS, 812);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], owner = (node + 3) % 6;
+
+        if (owner == scene.lone || owner == scene.follower) {
+            uint32_t side = 1U << owner | 1U << scene.others[1 - i];
+
+            /* If it were declared DOWN, it would get no reads. */
+            sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "60000");
+            sim_partition(sim, side, ((1U << NODES) - 1) & ~side);
+            (void)sim_run_for(sim, LONG_MS);
+            SAYS(sim, node, "SET k new", "+OK\r\n");
+            sim_cut(sim, node, owner, false);
+            sim_cut(sim, owner, node, false);
+            (void)sim_run_for(sim, LONG_MS);
+            cr_assert(ring_view_health(sim_ring_view(sim, node),
+                                       sim_ring_view(sim, owner)->self) &
+                      PEER_REACHABLE);
+            SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+            cr_assert(gt(long, ring_info(sim, owner, "sloppy_reads"), 0));
+        }
+        sim_free(sim);
+    }
+}
+
+/* Return true if the keys have one set, but different first stand-ins. */
+static bool
+standins_differ(struct sim *sim, char keys[2][16])
+{
+    uint64_t sets[2];
+    uint16_t standins[2];
+
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t slot =
+            store_key(sim_store(sim, 0), 0, bytes_str(keys[i])).slot;
+
+        sets[i] = sets_id(sim_sets(sim, 0), slot);
+        (void)ring_map_standins(ring_view_map(sim_ring_view(sim, 0)), slot,
+                                &standins[i], 1);
+    }
+    return sets[0] == sets[1] && standins[0] != standins[1];
+}
+
+CASE(ring_outages, an_mget_finds_own_writes_at_several_standins)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+    uint32_t owners[3], away, at = 0;
+    char keys[2][16], line[64];
+
+    ring.vnodes = SIM_VNODES;
+    ring.racks = 3;
+    sim = ring_of(&ring, NODES, 819);
+    do {
+        cr_assert(lt(u32, ++at, 10000));
+        (void)snprintf(keys[0], sizeof(*keys), "a%u", at);
+        (void)snprintf(keys[1], sizeof(*keys), "b%u", at);
+    } while (!standins_differ(sim, keys));
+    owners_of(sim, NODES, keys[0], owners);
+    away = 1U << owners[0] | 1U << owners[1] | 1U << owners[2];
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, away, ((1U << NODES) - 1) & ~away);
+    (void)sim_run_for(sim, LONG_MS);
+    for (uint32_t node = 0; node < NODES; node++) {
+        if (away >> node & 1) continue;
+        (void)snprintf(line, sizeof(line), "MSET %s a %s b", keys[0], keys[1]);
+        SAYS(sim, node, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "MGET %s %s", keys[0], keys[1]);
+        SAYS(sim, node, line, "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+    }
+    sim_free(sim);
+}
+
+/* Six nodes, of which the three stand-ins of `k` are cut off from its owners.
+ * List them in their order. */
+static struct sim *
+ring_of_standins(uint32_t standins[3])
+{
+    struct sim *sim = ring_of(&SLOPPY, 6, 841);
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot;
+    uint32_t side = 0;
+    uint16_t numbers[3];
+
+    cr_assert(ring_map_standins(ring_view_map(sim_ring_view(sim, 0)), slot,
+                                numbers, 3) == 3);
+    for (uint32_t node = 0; node < 6; node++) {
+        for (uint32_t i = 0; i < 3; i++) {
+            if (sim_ring_view(sim, node)->self != numbers[i]) continue;
+            standins[i] = node;
+            side |= 1U << node;
+        }
+    }
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, side, 077 & ~side);
+    return sim;
+}
+
+static void
+link_again(struct sim *sim, uint32_t one, uint32_t other)
+{
+    sim_cut(sim, one, other, false);
+    sim_cut(sim, other, one, false);
+}
+
+CASE(ring_outages, a_returning_standin_does_not_hide_an_own_write)
+{
+    uint32_t standins[3];
+    struct sim *sim = ring_of_standins(standins);
+    uint32_t first = standins[0], holder = standins[1], node = standins[2];
+
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k old", "+OK\r\n");
+    sim_partition(sim, 1U << first, 1U << holder | 1U << node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    link_again(sim, first, holder);
+    link_again(sim, first, node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    SAYS(sim, node, "SET k last", "+OK\r\n");
+    SAYS(sim, node, "GET k", "$4\r\nlast\r\n");
+    sim_heal(sim);
+    is_equal(sim, 6);
+    SAYS(sim, first, "GET k", "$4\r\nlast\r\n");
+    sim_free(sim);
+}
+
+/* As a partition heals, the client's node hears that the majority has declared
+ * the holder DOWN. That is no longer a stand-in, but still has the write. */
+CASE(ring_outages, an_own_write_is_read_at_a_standin_that_was_declared_down)
+{
+    uint32_t standins[3], owners[3];
+    struct sim *sim = ring_of_standins(standins);
+    uint32_t holder = standins[0], other = standins[1], node = standins[2];
+    uint32_t number = sim_ring_view(sim, holder)->self;
+
+    owners_of(sim, 6, "k", owners);
+    for (uint32_t i = 0; i < 3; i++)
+        link_again(sim, other, owners[i]);
+    sim_partition(sim, 1U << other, 1U << holder | 1U << node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    link_again(sim, node, other);
+    for (uint32_t ms = 0;
+         !(ring_view_health(sim_ring_view(sim, node), number) & PEER_RETURNING);
+         ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(sim, 1);
+    }
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
+/* Only the client's node is cut off from the owners. */
+CASE(ring_outages, a_standin_relays_an_isolated_mset)
+{
+    struct scene scene = scene_of(&SLOPPY, 820);
+    struct sim *sim = scene.sim;
+    uint32_t owners[3], all = scene.away | 1U << scene.lone, at = 0, served = 0;
+    char key[16], line[64];
+
+    do {
+        (void)snprintf(key, sizeof(key), "k%u", at++);
+        owners_of(sim, NODES, key, owners);
+    } while ((1U << owners[0] | 1U << owners[1] | 1U << owners[2]) != all);
+    (void)snprintf(line, sizeof(line), "MSET k a %s b", key);
+    sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, "yes");
+    for (uint32_t i = 0; i < 2; i++) {
+        sim_heal(sim);
+        is_equal(sim, NODES);
+        sim_partition(sim, all, 1U << scene.others[i]);
+        (void)sim_run_for(sim, LONG_MS);
+        served += strcmp(sim_call(sim, scene.others[i], line), "+OK\r\n") == 0;
+    }
+    /* The first stand-in would execute it itself, and cannot isolate it. */
+    cr_assert(ge(u32, served, 1));
+    sim_free(sim);
+}
+
+/* A stand-in executes the write, and then an owner returns and acts. */
+CASE(ring_outages, no_slot_is_marked_before_level_7)
+{
+    struct scene scene = scene_of(&SLOPPY, 814);
+    struct sim *sim = scene.sim;
+
+    for (uint32_t i = 0; i < NODES; i++)
+        node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_6;
+    sim_partition(sim, scene.away, scene.left);
+    sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
+    (void)sim_run_for(sim, LONG_MS);
+    for (uint32_t i = 0; i < 2; i++)
+        SAYS(sim, scene.others[i], "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    cut_for(&scene, LONG_MS);
+    for (uint32_t i = 0; i < 2; i++) {
+        SAYS(sim, scene.others[i], "GET k", "$3\r\nnew\r\n");
+        cr_assert(eq(u32,
+                     node_shared(sim_node(sim, scene.others[i]))->feature_level,
+                     FEATURE_LEVEL_6));
+    }
+    sim_free(sim);
+}
+
+/* Only the client's node is back in touch with the primary. */
+CASE(ring_outages, reads_go_on_if_the_holder_stays_cut_off)
+{
+    struct scene scene = scene_of(&SLOPPY, 808);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    sim_partition(sim, scene.away, scene.left & ~(1U << node));
+    await_quorum(&scene, node);
+    cr_assert(lt(i64, timed(sim, node, "GET k", "$3\r\n"), 4000));
+    cr_assert(lt(i64, timed(sim, node, "GET k", "$3\r\n"), AT_ONCE_MS));
+    sim_heal(sim);
+    is_equal(sim, NODES);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_free(sim);
+}

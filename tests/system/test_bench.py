@@ -6,6 +6,7 @@ import os
 import random
 import re
 import shutil
+from xml.etree import ElementTree
 
 import pytest
 
@@ -24,6 +25,18 @@ def bench(name, *words):
                     "KULA_LOAD": str(LOAD)})
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def plot(name, text):
+    require("python3-matplotlib")
+    return run(TOP / "utils/bench/plots", name, input=text, timeout=120)
+
+
+def labels(name, text):
+    done = plot(name, text)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == plot(name, text).stdout
+    return set(ElementTree.fromstring(done.stdout).itertext())
 
 
 def row(output, title):
@@ -142,6 +155,37 @@ def test_production_compares_full_caches():
         assert min(figures) > 0 and 30 < hits < 100 and keys < 30_000
         total, busiest = figures[1], figures[4]
         assert total / 3.1 < busiest < total
+
+
+@pytest.mark.release
+def test_a_failover_is_measured_and_plotted():
+    require("redis-server")
+    output = bench("sentinel", "--runs", 1)
+    assert len(row(output, "4.9")) == 4
+    assert {"Kula", "Valkey", "The master is frozen"} < labels("failover",
+                                                               output)
+
+
+@pytest.mark.release
+def test_capacity_is_plotted(virtual_cores):
+    require("redis-server")
+    output = bench("scale", 3, 4, "4:auto", "3:peer", "--crowd", 4, "--keys",
+                   2000, "--cases", "get", "mget", "--rounds", 1)
+    assert {"GET, pipeline 16", "MGET of 20"} < labels("capacity", output)
+
+
+@pytest.mark.release
+def test_the_years_are_plotted():
+    done = run(SERVER.parents[1] / "tests/sim/age_swarm", timeout=600)
+    assert "Time to add a node" in labels("years", done.stdout)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("text", ["", "year\tjoin_ms\n0\t1\n1\t1\n"])
+def test_a_plot_refuses_other_input(text):
+    done = plot("years", text)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr.startswith("plots: ")
 
 
 @pytest.mark.release

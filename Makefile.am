@@ -154,6 +154,7 @@ include tests/unit/bus/local.mk
 include tests/unit/log/local.mk
 include tests/unit/object/local.mk
 include tests/unit/types/local.mk
+include tests/unit/query/local.mk
 include tests/unit/rdb/local.mk
 include tests/unit/store/local.mk
 include tests/unit/persist/local.mk

@@ -492,3 +492,27 @@ tests_fuzz_fuzz_ring_file_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_ring_file_LDADD = $(ring_file_editors) $(PLAIN_LDADD)
 tests_fuzz_fuzz_ring_file_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_schema
+tests_fuzz_replay_schema_SOURCES = tests/fuzz/fuzz_schema.c tests/fuzz/replay.c
+tests_fuzz_replay_schema_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_schema_LDADD = $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_schema
+tests_fuzz_fuzz_schema_SOURCES = tests/fuzz/fuzz_schema.c
+tests_fuzz_fuzz_schema_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_schema_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_schema_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
+check_PROGRAMS += tests/fuzz/replay_query
+tests_fuzz_replay_query_SOURCES = tests/fuzz/fuzz_query.c tests/fuzz/replay.c
+tests_fuzz_replay_query_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_query_LDADD = $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_query
+tests_fuzz_fuzz_query_SOURCES = tests/fuzz/fuzz_query.c
+tests_fuzz_fuzz_query_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_query_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_query_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

@@ -181,9 +181,10 @@ static bool
 is_built_in_module(struct bytes path)
 {
     static const char *const names[] = {
-        "rejson",      "redisjson",    "json",        "valkeyjson",
-        "valkey-json", "valkey_json",  "redisbloom",  "rebloom",
-        "valkeybloom", "valkey-bloom", "valkey_bloom"};
+        "rejson",      "redisjson",    "json",          "valkeyjson",
+        "valkey-json", "valkey_json",  "redisbloom",    "rebloom",
+        "valkeybloom", "valkey-bloom", "valkey_bloom",  "redisearch",
+        "search",      "valkeysearch", "valkey-search", "valkey_search"};
     const char *end = path.data + path.size, *file = end;
 
     while (file > path.data && file[-1] != '/')
@@ -208,8 +209,8 @@ load_module(struct loading *load, struct bytes line, const struct bytes *args,
         return problem(load, line, "wrong number of arguments", NULL);
     if (!is_built_in_module(args[0]))
         return problem(load, line,
-                       "modules are not supported, and only JSON and Bloom "
-                       "filters are built in: remove the line",
+                       "modules are not supported, and only JSON, Bloom "
+                       "filters and search are built in: remove the line",
                        NULL);
     if (count > 1)
         log_line(LOG_LEVEL_WARNING,

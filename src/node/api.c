@@ -132,6 +132,12 @@ worker_request_steps(struct worker *worker)
         worker->steps_since_ms = worker->env->now_ms;
 }
 
+void
+worker_request_steps_at(struct worker *worker, int64_t at_ms)
+{
+    if (at_ms < worker->steps_due_ms) worker->steps_due_ms = at_ms;
+}
+
 struct reply *
 worker_reply(struct worker *worker)
 {

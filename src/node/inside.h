@@ -61,6 +61,7 @@ struct worker {
     void *states[SERVICE_IDS]; /* owned; see worker_state() */
     uint64_t timed_rows;       /* services.c: a bit for each with a deadline */
     int64_t steps_since_ms;    /* since when steps wait; INT64_MAX: none do */
+    int64_t steps_due_ms;      /* when they are requested; INT64_MAX: never */
     bool has_event;            /* this turn had bytes, a message or a tick */
     uint64_t rss_bytes;        /* as of this tick; 0: unknown */
     struct reply reply;        /* of the session whose turn it is */

@@ -76,7 +76,7 @@ reject(struct cmd_call *call, const char *message)
 }
 
 static void
-reject_unknown(struct cmd_call *call)
+reject_unknown(struct cmd_call *call, const char *advice)
 {
     char args[UNKNOWN_ARGS_MAX + 8] = "", message[512];
     size_t used = 0;
@@ -90,9 +90,10 @@ reject_unknown(struct cmd_call *call)
                                  (int)size, call->args[i].data);
     }
     (void)snprintf(message, sizeof(message),
-                   "ERR unknown command '%.*s', with args beginning with: %s",
+                   "ERR unknown command '%.*s', with args beginning with: %s%s",
                    (int)min_u64(call->args[0].size, 128), call->args[0].data,
-                   args);
+                   args, advice);
+    call->spec = NULL;
     reject(call, message);
 }
 
@@ -610,6 +611,21 @@ passes_cluster(struct cmd_call *call)
     return false;
 }
 
+/* Programs recognise a server without search by the error's start. */
+static bool
+passes_search(struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    if (!call->spec->is_search || cmd_has_search(shared)) return true;
+    reject_unknown(call,
+                   cmd_has_level(shared, FEATURE_LEVEL_12)
+                       ? "(to enable it, run: kula-ctl config set search yes)"
+                       : "(to enable it, run: kula-ctl upgrade finalize; "
+                         "kula-ctl config set search yes)");
+    return false;
+}
+
 static NOINLINE bool
 passes_slowly(struct cmd_call *call)
 {
@@ -620,10 +636,11 @@ passes_slowly(struct cmd_call *call)
         return false;
     }
     if (spec == NULL || (spec->flags & CMD_INTERNAL)) {
-        call->spec = NULL;
-        reject_unknown(call);
+        reject_unknown(call, "");
         return false;
     }
+    /* A node that is loading may not know its ring's settings yet. */
+    if (!is_loading(call) && !passes_search(call)) return false;
     if ((spec->flags & CMD_SUBCOMMANDS) && call->arg_count >= 2) {
         reject_subcommand(call);
         return false;
@@ -639,6 +656,7 @@ passes_slowly(struct cmd_call *call)
     if ((call->client->flags & CLIENT_RESTRICTED) && !passes_acl(call))
         return false;
     if (is_loading(call) && !passes_loading(call)) return false;
+    if (!passes_search(call)) return false;
     if (!cmd_has_level(call->env->shared, spec->level) &&
         !view_is_narrowing(spec, call->args, call->arg_count)) {
         reject(call, CMD_LEVEL_ERROR);
@@ -675,19 +693,20 @@ bool
 gates_pass(struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
+    /* CMD_NO_MULTI stands for is_search, which would cost another test. */
+    const uint32_t checked =
+        CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB | CMD_NO_MULTI;
     const uint32_t watched = CLIENT_AUTHENTICATED | CLIENT_MULTI |
                              CLIENT_MONITOR | CLIENT_SUBSCRIBED |
                              CLIENT_TRACKING | CLIENT_RESTRICTED |
                              CLIENT_CLUSTER | CLIENT_SENTINEL;
 
-    if (UNLIKELY(
-            spec == NULL ||
-            (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB)) ||
-            !arity_is_right(call) || is_loading(call) ||
-            spec->needs_key_use != NULL ||
-            (spec->level != 0 &&
-             !cmd_has_level(call->env->shared, spec->level)) ||
-            (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
+    if (UNLIKELY(spec == NULL || (spec->flags & checked) ||
+                 !arity_is_right(call) || is_loading(call) ||
+                 spec->needs_key_use != NULL ||
+                 (spec->level != 0 &&
+                  !cmd_has_level(call->env->shared, spec->level)) ||
+                 (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
         return passes_slowly(call);
     }
     if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!admits_growth(call))) {

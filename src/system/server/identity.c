@@ -159,6 +159,7 @@ make(struct identity *identity, int dir_fd, const char *dir, char why[256])
     process_random(identity->hash_seed, IDENTITY_SEED_BYTES);
     identity->node_number = 1;
     identity->version = FEATURE_LEVEL_RELEASE_1;
+    identity->is_new = true;
     if (access(dir, W_OK) != 0) return ERR_OK;
     err = save(identity, dir_fd, why);
     identity->is_kept = err == ERR_OK;

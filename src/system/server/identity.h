@@ -29,6 +29,7 @@ struct identity {
     uint8_t hash_seed[IDENTITY_SEED_BYTES];
     uint32_t node_number; /* in stamps; 12 bits */
     uint32_t version;
+    bool is_new;  /* made by this process */
     bool is_kept; /* on disk; else this life's only */
     int dir_fd;   /* holds the lock of the directory until the process
                    * ends: two nodes can't share one */

@@ -217,6 +217,19 @@ load_users(struct server *server)
     return count == 0 ? ERR_OK : ERR_SYNTAX;
 }
 
+/* A node without a bus has no ring to remember its founding level. Its
+ * directory has the level of the release that made it. */
+static bool
+is_founded_with_search(struct identity *identity)
+{
+    char why[256];
+
+    if (!identity->is_new) return identity->version >= FEATURE_LEVEL_12;
+    if (identity_set_version(identity, FEATURE_LEVEL_12, why) != ERR_OK)
+        log_line(LOG_LEVEL_WARNING, "%s", why);
+    return true;
+}
+
 static void
 make_node(struct server *server)
 {
@@ -240,6 +253,9 @@ make_node(struct server *server)
     server->ring.ring.now_ms = clock_mono_ms();
     server->node = node_new(&config);
     node_shared(server->node)->read_wall_us = wall_time_us;
+    if (!server->ring.has_bus)
+        node_shared(server->node)->searches_by_default =
+            is_founded_with_search(&server->identity);
     buf_deinit(&server->ring.catalog);
     (void)server_effects_apply_memory_limit(server);
     server_effects_apply_compression(server);

@@ -99,8 +99,8 @@ CASE(load, each_problem_names_file_line_and_reason)
                    "Kula\n");
     expect_problem("loadmodule x.so\n",
                    "k.conf:1: 'loadmodule x.so': modules "
-                   "are not supported, and only JSON and Bloom filters are "
-                   "built in: remove the line\n");
+                   "are not supported, and only JSON, Bloom filters and search "
+                   "are built in: remove the line\n");
     expect_problem("include x\n",
                    "k.conf:1: 'include x': include is not possible here\n");
 }

@@ -61,6 +61,8 @@ void worker_wake(struct worker *worker, struct session *session);
 void worker_postpone(struct worker *worker, struct session *session);
 /* Have the services' steps run, as soon as no client waits for this worker. */
 void worker_request_steps(struct worker *worker);
+/* The same, from this time on. The earliest request counts. */
+void worker_request_steps_at(struct worker *worker, int64_t at_ms);
 /* Have other workers take a turn soon. */
 void ring_rouse(struct worker *worker, uint32_t to);
 void ring_rouse_all(struct worker *worker);

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "node/services/service/api.h"
 #include "node/services/settings/pairs.h"
+#include "node/services/settings/quorums.h"
 #include "node/services/settings/state.h"
 #include "storage/store/merge/provisional.h"
 #include "storage/store/stamp_time.h"
@@ -110,6 +111,19 @@ feature_forget_other_lines(struct ring *ring)
     keep_line(ring, level);
 }
 
+/* Clients that see the level must see this too, so it cannot wait for a tick.
+ */
+static void
+note_search_default(struct ring *ring, struct bytes settings)
+{
+    const struct bytes name = BYTES_LIT(QUORUMS_DEFAULTS_LINE);
+    struct bytes own = buf_bytes(&ring_settings(ring)->agreed_text);
+
+    ring_shared(ring)->searches_by_default =
+        max_u64(version_in(settings, name), version_in(own, name)) >=
+        DEFAULTS_SEARCH;
+}
+
 void
 feature_update(struct ring *ring)
 {
@@ -127,6 +141,7 @@ feature_update(struct ring *ring)
     if (version == ring_settings(ring)->feature.settings_version && before != 0)
         return;
     ring_settings(ring)->feature.settings_version = version;
+    note_search_default(ring, settings);
     level = level_in(settings);
     /* A newer text may come from a node that has not heard of the raise. */
     if (level < before &&

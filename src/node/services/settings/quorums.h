@@ -18,6 +18,8 @@ enum quorum_defaults {
     DEFAULTS_SEARCH,      /* the same, and `search auto` means yes */
 };
 
+#define QUORUMS_DEFAULTS_LINE "conditional-default"
+
 /* Return true if this quorum, R or W, changes with N. */
 bool quorums_follow_n(const struct ring *ring, enum setting id);
 /* Return the W that the ring would have with these replicas. */

@@ -3,7 +3,7 @@
 #include "redis/command/acl/user.h"
 
 static const char names[] =
-    "@array @cms @cuckoo @search @tdigest @timeseries @topk "
+    "@array @cms @cuckoo @tdigest @timeseries @topk "
     "arcount ardel ardelrange arget argetrange argrep arinfo arinsert "
     "arlastitems arlen armget armset arnext arop arring arscan arseek arset "
     "cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "

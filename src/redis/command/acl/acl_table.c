@@ -110,14 +110,15 @@ run_getuser(struct cmd_call *call)
 }
 
 static void
-list_category(struct reply *reply, const char *category)
+list_category(const struct cmd_call *call, const char *category)
 {
+    struct reply *reply = call->reply;
     size_t place = reply_defer(reply);
     int64_t count = 0;
     uint32_t i;
 
     for (i = 0; i < cmd_count(); i++) {
-        if ((cmd_at(i)->flags & CMD_INTERNAL) ||
+        if (cmd_is_hidden(call->env->shared, cmd_at(i)) ||
             !category_includes(category, cmd_at(i)))
             continue;
         reply_bulk_str(reply, cmd_at(i)->name);
@@ -141,7 +142,7 @@ run_cat(struct cmd_call *call)
         reply_errorf(call->reply, "ERR Unknown category '%s'",
                      admin_quote(call->args[2]).text);
     } else {
-        list_category(call->reply, category_find(call->args[2]));
+        list_category(call, category_find(call->args[2]));
     }
 }
 
@@ -181,7 +182,7 @@ dry_run(struct cmd_call *call, const struct user *user)
     const struct cmd_spec *spec = cmd_find(args, count);
     struct verdict verdict;
 
-    if (spec == NULL || (spec->flags & CMD_INTERNAL) ||
+    if (spec == NULL || cmd_is_hidden(call->env->shared, spec) ||
         ((spec->flags & CMD_SUBCOMMANDS) && count >= 2)) {
         reply_errorf(call->reply, "ERR Command '%s' not found",
                      admin_quote(args[0]).text);

@@ -7,7 +7,7 @@ const char *const category_names[CATEGORY_COUNT] = {
     "list",      "hash",     "string",    "bitmap",     "hyperloglog",
     "geo",       "stream",   "pubsub",    "admin",      "fast",
     "slow",      "blocking", "dangerous", "connection", "transaction",
-    "scripting", "json",     "bloom",
+    "scripting", "json",     "bloom",     "search",
 };
 
 const char *

@@ -6,7 +6,7 @@
 
 #include "redis/command/command.h"
 
-enum { CATEGORY_COUNT = 23 };
+enum { CATEGORY_COUNT = 24 };
 
 /* In Redis's order. */
 extern const char *const category_names[CATEGORY_COUNT];

@@ -104,6 +104,33 @@ reads_all_keys(const struct selector *selector)
     return selector->has_all_keys;
 }
 
+/* Return true if the pattern is a start of the prefix, followed by a star. */
+static bool
+covers_prefix(struct bytes pattern, struct bytes prefix)
+{
+    size_t at = 0;
+
+    for (size_t i = 0; at + 1 < pattern.size; i++, at++) {
+        if (pattern.data[at] == '[') return false;
+        at += pattern.data[at] == '\\';
+        if (i == prefix.size || pattern.data[at] != prefix.data[i])
+            return false;
+    }
+    return at < pattern.size && pattern.data[at] == '*';
+}
+
+static bool
+allows_prefix(const struct selector *selector, struct bytes prefix, int access)
+{
+    struct bytes rest = buf_bytes(&selector->keys), word;
+
+    while (user_next_word(&rest, &word)) {
+        if (covers_prefix(user_skip(word, 1), prefix))
+            access &= ~(word.data[0] - '0');
+    }
+    return access == 0 || selector->has_all_keys;
+}
+
 /* Write the indexes of the key arguments, and return their number. */
 static uint32_t
 find_keys(const struct request *request, uint32_t *keys)
@@ -181,7 +208,8 @@ uses_selected_database(const struct request *request)
     const struct cmd_spec *spec = request->spec;
 
     return request->key_count > 0 || (spec->flags & CMD_NESTS) ||
-           cmd_is_over_all_keys(spec) || category_includes("keyspace", spec) ||
+           spec->is_search || cmd_is_over_all_keys(spec) ||
+           category_includes("keyspace", spec) ||
            strstr(spec->name, "keysinslot") != NULL;
 }
 
@@ -322,6 +350,26 @@ check_whole_read(const struct user *user, const struct bytes *args,
 
         if (reads_all_keys(selector) && !selector->limits_databases &&
             (i == 0 || allows_command(selector, &request)))
+            return true;
+    }
+    return false;
+}
+
+bool
+check_prefixes(const struct user *user, const struct cmd_call *call,
+               const struct bytes *prefixes, uint32_t count, int access)
+{
+    const struct request request = {
+        .spec = call->spec, .args = call->args, .arg_count = call->arg_count};
+
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        uint32_t at = 0;
+
+        while (at < count && allows_prefix(selector, prefixes[at], access))
+            at++;
+        if (at == count &&
+            ask_selector(selector, &request).result == CHECK_ALLOWED)
             return true;
     }
     return false;

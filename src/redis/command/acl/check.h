@@ -37,6 +37,10 @@ bool check_subscription(const struct user *user, struct bytes name,
  * can read every key of every database. */
 bool check_whole_read(const struct user *user, const struct bytes *args,
                       uint32_t arg_count);
+/* Return true if a selector that allows a search command also grants `access`
+ * to every key of database 0 that has one of the prefixes. */
+bool check_prefixes(const struct user *user, const struct cmd_call *call,
+                    const struct bytes *prefixes, uint32_t count, int access);
 /* Return the name of what was refused. */
 struct bytes check_object(struct verdict verdict, const struct cmd_spec *spec,
                           const struct bytes *args);

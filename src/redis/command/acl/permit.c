@@ -139,3 +139,18 @@ permit_queued(const struct cmd_call *call)
     reply_error(call->reply, error.text);
     return false;
 }
+
+bool
+permit_prefixes(const struct cmd_call *call, const struct bytes *prefixes,
+                uint32_t count, int access)
+{
+    const struct user *user = call->client->user;
+    struct permit_error error;
+
+    if (user == NULL || check_prefixes(user, call, prefixes, count, access))
+        return true;
+    (void)deny(call, PERMIT_TOP_LEVEL,
+               (struct verdict){.result = CHECK_KEY, .at = 1}, &error);
+    reply_error(call->reply, error.text);
+    return false;
+}

@@ -21,6 +21,10 @@ bool permit_call(const struct cmd_call *call, enum permit_context context,
                  struct permit_error *error);
 /* The same for a command of an EXEC. A refusal is written as its reply. */
 bool permit_queued(const struct cmd_call *call);
+/* For a search command, whose first argument names an index with these
+ * prefixes. A refusal is written as its reply. */
+bool permit_prefixes(const struct cmd_call *call, const struct bytes *prefixes,
+                     uint32_t count, int access);
 /* The text of a verdict. `names_object`: include the key or channel. */
 void permit_explain(const struct user *user, struct verdict verdict,
                     const struct cmd_spec *spec, const struct bytes *args,

@@ -9,6 +9,7 @@
 #include "redis/command/data/scan.h"
 #include "redis/command/key_info.h"
 #include "redis/command/notify.h"
+#include "redis/command/search/definitions.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/txn/large_copy.h"
 #include "storage/store/collections/collection_view.h"
@@ -367,6 +368,7 @@ flush(struct cmd_call *call, int32_t db)
         data_syntax_error(call);
         return;
     }
+    definitions_flush_alone(call, db);
     if (call->all_held || call->is_in_exec || host == NULL) {
         if (call->all_held && call->arg_count == 2 &&
             cmd_arg_is(call, 1, "async")) {

@@ -29,12 +29,19 @@ definitions_encoding(const struct catalog_record *record)
     return bytes_of(record->value.data + flags, record->value.size - flags);
 }
 
+static inline bool
+definitions_is_temporary(const struct catalog_record *record)
+{
+    return record->value.size > 0 && (record->value.data[0] & 1);
+}
+
 /* Return a record to release, or NULL. */
 struct catalog_record *definitions_find(const struct cmd_shared *shared,
                                         struct bytes name);
-/* Return all in order of name, as catalog_list() does. */
+/* Return all in order of name, for definitions_release(). */
 struct catalog_record **definitions_list(const struct cmd_shared *shared,
                                          size_t *count);
+void definitions_release(struct catalog_record **records, size_t count);
 /* The rest of FT.CREATE, after its schema is parsed: check the user, the name
  * and the limits, and reply once every reachable node knows. */
 void definitions_create(struct cmd_call *call, struct bytes name,
@@ -47,5 +54,8 @@ bool definitions_permit(struct cmd_call *call, const struct schema *schema,
  * if there is nothing to drop. */
 bool definitions_drop(const struct cmd_env *env, struct bytes name,
                       struct buf *change);
+/* A node without peers flushes a database, or all if `db` is negative. In a
+ * ring, coord/scatter/flush_all.h drops the definitions. */
+void definitions_flush_alone(const struct cmd_call *call, int32_t db);
 
 #endif

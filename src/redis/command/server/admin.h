@@ -59,7 +59,8 @@ void admin_memory_malloc_stats(struct cmd_call *call);
 void admin_memory_purge(struct cmd_call *call);
 void admin_memory_stats(struct cmd_call *call);
 void admin_memory_usage(struct cmd_call *call);
-void admin_module_info(struct buf *out); /* the lines of INFO modules */
+/* The lines of INFO modules. */
+void admin_module_info(const struct cmd_shared *shared, struct buf *out);
 void admin_module_list(struct cmd_call *call);
 void admin_monitor(struct cmd_call *call);
 void admin_save(struct cmd_call *call);

@@ -125,19 +125,27 @@ admin_lolwut(struct cmd_call *call)
         reply_verbatim(call->reply, "txt", bytes_str(picture));
 }
 
-/* Clients look for Redis's names before they use JSON.* or BF.*.
- * The version, 2.6.0, is the first that has all of Kula's commands. */
-static const char *const modules[] = {"ReJSON", "bf"};
-enum { MODULE_VERSION = 20600 };
+/* Clients look for Redis's names before they use JSON.*, BF.* or FT.*.
+ * Each version is one that has all of Kula's commands. */
+static const struct {
+    const char *name;
+    int version;
+} modules[] = {{"ReJSON", 20600}, {"bf", 20600}, {"search", 21020}};
+
+static size_t
+count_modules(const struct cmd_shared *shared)
+{
+    return ARRAY_LEN(modules) - !cmd_has_search(shared);
+}
 
 void
-admin_module_info(struct buf *out)
+admin_module_info(const struct cmd_shared *shared, struct buf *out)
 {
-    for (size_t i = 0; i < ARRAY_LEN(modules); i++) {
+    for (size_t i = 0; i < count_modules(shared); i++) {
         buf_must_printf(out,
                         "module:name=%s,ver=%d,api=1,filters=0,usedby=[],"
                         "using=[],options=[]\r\n",
-                        modules[i], MODULE_VERSION);
+                        modules[i].name, modules[i].version);
     }
 }
 
@@ -146,14 +154,14 @@ void
 admin_module_list(struct cmd_call *call)
 {
     struct reply *reply = call->reply;
-    size_t i;
+    size_t count = count_modules(call->env->shared), i;
 
-    reply_array(reply, ARRAY_LEN(modules));
-    for (i = 0; i < ARRAY_LEN(modules); i++) {
+    reply_array(reply, (int64_t)count);
+    for (i = 0; i < count; i++) {
         reply_map(reply, 4);
-        reply_field(reply, "name", modules[i]);
+        reply_field(reply, "name", modules[i].name);
         reply_bulk_str(reply, "ver");
-        reply_int(reply, MODULE_VERSION);
+        reply_int(reply, modules[i].version);
         reply_field(reply, "path", "");
         reply_bulk_str(reply, "args");
         reply_array(reply, 0);

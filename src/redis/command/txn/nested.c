@@ -33,7 +33,7 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
     const struct cmd_spec *spec = call->spec;
     uint32_t count = call->arg_count;
 
-    if (spec == NULL || (spec->flags & CMD_INTERNAL) ||
+    if (spec == NULL || cmd_is_hidden(call->env->shared, spec) ||
         ((spec->flags & CMD_SUBCOMMANDS) && count >= 2))
         return "ERR Unknown Redis command called from script";
     if (!cmd_has_arity(spec, count))

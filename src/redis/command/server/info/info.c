@@ -653,7 +653,7 @@ info_cpu(struct info *info)
 static void
 info_modules(struct info *info)
 {
-    admin_module_info(info->out);
+    admin_module_info(info->shared, info->out);
 }
 
 static void

@@ -41,7 +41,7 @@ static const char *const categories[] = {
     "list",      "hash",     "string",    "bitmap",     "hyperloglog",
     "geo",       "stream",   "pubsub",    "admin",      "fast",
     "slow",      "blocking", "dangerous", "connection", "transaction",
-    "scripting", "json",     "bloom",
+    "scripting", "json",     "bloom",     "search",
 };
 
 /* True if `word` is one of the words of `text`, which `separator` divides. */
@@ -233,7 +233,8 @@ reply_all(struct cmd_call *call)
     uint32_t i;
 
     for (i = 0; i < cmd_count(); i++) {
-        if (cmd_at(i)->parent != NULL || (cmd_at(i)->flags & CMD_INTERNAL)) {
+        if (cmd_at(i)->parent != NULL ||
+            cmd_is_hidden(call->env->shared, cmd_at(i))) {
             continue;
         }
         reply_info(call->reply, cmd_at(i));
@@ -267,7 +268,8 @@ admin_command_info(struct cmd_call *call)
     for (at = 2; at < call->arg_count; at++) {
         const struct cmd_spec *spec = cmd_find_name(call->args[at]);
 
-        if (spec != NULL) {
+        if (spec != NULL &&
+            !(spec->is_search && !cmd_has_search(call->env->shared))) {
             reply_info(call->reply, spec);
         } else {
             reply_null(call->reply);
@@ -283,8 +285,8 @@ admin_command_count(struct cmd_call *call)
     uint32_t i;
 
     for (i = 0; i < cmd_count(); i++)
-        count +=
-            cmd_at(i)->parent == NULL && !(cmd_at(i)->flags & CMD_INTERNAL);
+        count += cmd_at(i)->parent == NULL &&
+                 !cmd_is_hidden(call->env->shared, cmd_at(i));
     reply_int(call->reply, count);
 }
 
@@ -330,7 +332,7 @@ admin_command_list(struct cmd_call *call)
     }
     place = reply_defer(call->reply);
     for (i = 0; i < cmd_count(); i++) {
-        if ((cmd_at(i)->flags & CMD_INTERNAL) ||
+        if (cmd_is_hidden(call->env->shared, cmd_at(i)) ||
             !passes_filter(cmd_at(i), filter, value)) {
             continue;
         }
@@ -350,7 +352,8 @@ keys_of(struct cmd_call *call, const struct cmd_spec **spec, uint32_t *places)
     int32_t count;
 
     *spec = cmd_find(args, arg_count);
-    if (*spec == NULL || ((*spec)->flags & CMD_SUBCOMMANDS)) {
+    if (*spec == NULL || ((*spec)->flags & CMD_SUBCOMMANDS) ||
+        ((*spec)->is_search && !cmd_has_search(call->env->shared))) {
         reply_error(call->reply, "ERR Invalid command specified");
         return -1;
     }

@@ -169,7 +169,8 @@ admin_command_docs(struct cmd_call *call)
     uint32_t i;
 
     for (i = 0; call->arg_count == 2 && i < cmd_count(); i++) {
-        if (cmd_at(i)->parent != NULL || (cmd_at(i)->flags & CMD_INTERNAL)) {
+        if (cmd_at(i)->parent != NULL ||
+            cmd_is_hidden(call->env->shared, cmd_at(i))) {
             continue;
         }
         reply_docs(call->reply, cmd_at(i), syntax);
@@ -178,7 +179,9 @@ admin_command_docs(struct cmd_call *call)
     for (i = 2; i < call->arg_count; i++) {
         const struct cmd_spec *spec = cmd_find_name(call->args[i]);
 
-        if (spec == NULL) continue;
+        if (spec == NULL ||
+            (spec->is_search && !cmd_has_search(call->env->shared)))
+            continue;
         reply_docs(call->reply, spec, syntax);
         count++;
     }

@@ -54,6 +54,7 @@ in_range(struct reading *in, int64_t number)
     return ERR_OK;
 }
 
+/* Index of the choice, or -1. */
 static int
 find_choice(const struct setting_row *row, struct bytes name)
 {
@@ -168,7 +169,6 @@ read_octal(struct reading *in)
     return ERR_OK;
 }
 
-/* Index of the choice, or -1. */
 static int
 not_a_choice(struct reading *in)
 {

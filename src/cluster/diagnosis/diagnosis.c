@@ -200,8 +200,7 @@ check_rows(struct writer *writer)
     buf_must_printf(
         &writer->text,
         "Present and removed members take %u of the member table's %u rows. No "
-        "node can "
-        "join when it is full. The ring frees removed members' rows "
+        "node can join when it is full. The ring frees removed members' rows "
         "once the upgrade is finalized and every member is up. See:",
         input->row_count, input->row_limit);
     buf_must_printf(&writer->command, "kula-ctl upgrade status");

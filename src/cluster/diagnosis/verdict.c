@@ -171,7 +171,8 @@ verdict_name(struct datum row)
     return name;
 }
 
-struct verdict_text
+/* Its node-name, "node 3" or "a new node", followed by " (HOST:PORT)". */
+static struct verdict_text
 verdict_place(const struct verdict_input *input, struct datum row)
 {
     struct verdict_text place = has_only_address(row)

@@ -68,9 +68,6 @@ struct verdict_text verdict_state(const struct verdict_input *input,
 bool verdict_is_normal(const struct verdict_text *state);
 /* A row's node-name, or "node 3", or HOST:PORT if it has no number either. */
 struct verdict_text verdict_name(struct datum row);
-/* Its node-name, "node 3" or "a new node", followed by " (HOST:PORT)". */
-struct verdict_text verdict_place(const struct verdict_input *input,
-                                  struct datum row);
 /* A row's node-name, or "node 3 (HOST:PORT)". */
 struct verdict_text verdict_label(const struct verdict_input *input,
                                   struct datum row);

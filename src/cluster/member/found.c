@@ -480,8 +480,8 @@ found_tick(struct members *members)
     }
     if (founding->is_bidding && is_bid_granted(members)) {
         found(members);
-        found_ask_seeds(
-            members); /* they must hear of it while they hold the bid */
+        /* they must hear of it while they hold the bid */
+        found_ask_seeds(members);
         return;
     }
     if (members->now_ms >= founding->next_log_ms) log_waiting(members);

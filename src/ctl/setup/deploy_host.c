@@ -85,7 +85,7 @@ deploy_host_inspect(struct deploy_host *host)
         struct bytes text = find(&out, FILE_START);
 
         (void)text_file_next_line(&text);
-        if (ring_copy_parse(&host->installed, NULL, "", text) == CTL_OK) {
+        if (ring_copy_parse(&host->installed, text) == CTL_OK) {
             host->nodes = parse_nodes(&out);
         } else {
             buf_must_printf(&host->error,

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { ENDS_MAX = 64, BUS_PORT_ABOVE = 10000 };
+enum { ENDS_MAX = 64 };
 
 /* Connecting a UDP socket only consults the routing table. */
 static bool
@@ -141,7 +141,7 @@ host_address_check_bus(const struct settings *settings, const char *address,
     struct member_config config = seeds_of(settings);
     uint16_t wanted;
 
-    if (port == 0) port = settings_main_port(settings) + BUS_PORT_ABOVE;
+    if (port == 0) port = settings_main_port(settings) + SEEDS_BUS_PORT_ABOVE;
     wanted = find_other_port(&config, address, port);
     if (wanted == 0) wanted = find_other_port(&config, NULL, port);
     (void)snprintf(why, HOST_ADDRESS_WHY_BYTES,

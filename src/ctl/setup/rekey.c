@@ -6,7 +6,6 @@
  * The first run records the old passwords in the ring file (old_passwords.h),
  * so the password files may be moved away.
  */
-#include "base/memory.h"
 #include "config/text_file.h"
 #include "ctl/gather.h"
 #include "ctl/setup/kubernetes.h"

@@ -80,11 +80,10 @@ ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
 }
 
 int
-ring_copy_parse(struct ring_copy *ring, const struct ctl *ctl, const char *name,
-                struct bytes text)
+ring_copy_parse(struct ring_copy *ring, struct bytes text)
 {
     buf_must_add(&ring->text, text.data, text.size);
-    return load(ring, ctl, name);
+    return load(ring, NULL, "");
 }
 
 bool

@@ -32,9 +32,8 @@ struct ring_copy {
  * follows in any case. */
 int ring_copy_read(struct ring_copy *ring, const struct ctl *ctl,
                    const char *path);
-/* The same for a file's `text`, which is copied. */
-int ring_copy_parse(struct ring_copy *ring, const struct ctl *ctl,
-                    const char *name, struct bytes text);
+/* The same for a file's `text`, which is copied. It reports nothing. */
+int ring_copy_parse(struct ring_copy *ring, struct bytes text);
 void ring_copy_deinit(struct ring_copy *ring);
 /* Return true if the files have a CA in common. */
 bool ring_copy_is_related(const struct ring_copy *a, const struct ring_copy *b);

@@ -383,8 +383,7 @@ check_founding(struct mistakes *all, const struct founding_state *state)
             add(all, FINDING_KEYS_PREVENT_JOIN,
                 "This node does not join the ring of its seeds, because that "
                 "would lose the keys that it has loaded"),
-            "Empty its data directory, "
-            "or start it before the other nodes.");
+            "Empty its data directory, or start it before the other nodes.");
     if (all->worker->env->now_ms - all->started_ms < PATIENCE_MS) return;
     if (state->wait == FOUNDING_FEW_NODES)
         add(all, FINDING_NO_RING_YET,
@@ -421,8 +420,7 @@ check_rivals(struct mistakes *all, const struct founding_state *state)
         count++;
         add_remedy(add(all, FINDING_SEED_IN_OTHER_RING,
                        "The seed at %s belongs to another ring of the same "
-                       "name, so its "
-                       "clients see other data",
+                       "name, so its clients see other data",
                        seed_address(worker, i).text),
                    remedy);
     }
@@ -531,8 +529,7 @@ check_certificate(struct mistakes *all, const char *host)
                            ? FINDING_ONLY_PORT_EXPIRED
                            : FINDING_CERTIFICATE_EXPIRED,
                        "A TLS certificate or its CA has expired, so new TLS "
-                       "connections "
-                       "fail"),
+                       "connections fail"),
                    "Replace the files, and send the server SIGHUP.");
     else if (all->near_end_s != 0)
         add_near_expiry(all, all->near_end_s - now_s);

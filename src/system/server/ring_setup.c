@@ -30,7 +30,6 @@
 #include <unistd.h>
 
 enum {
-    BUS_PORT_ABOVE = 10000, /* bus-port 0: so far above `port` */
     PORT_MAX = 65535,
     CEILING_BYTES = 8,
     STOPPED_BYTES_MAX = 8 << 20,
@@ -122,12 +121,12 @@ bus_port(const struct settings *settings)
 
     if (own != 0) return (uint16_t)own;
     if (port == 0) return 0;
-    if (port + BUS_PORT_ABOVE <= PORT_MAX)
-        return (uint16_t)(port + BUS_PORT_ABOVE);
+    if (port + SEEDS_BUS_PORT_ABOVE <= PORT_MAX)
+        return (uint16_t)(port + SEEDS_BUS_PORT_ABOVE);
     log_line(LOG_LEVEL_NOTICE,
              "no bus: port %" PRId64
              " + %d exceeds 65535; set bus-port to join a ring",
-             port, (int)BUS_PORT_ABOVE);
+             port, (int)SEEDS_BUS_PORT_ABOVE);
     return 0;
 }
 

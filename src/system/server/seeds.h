@@ -7,7 +7,10 @@
 #include "cluster/member/member.h"
 #include "config/settings.h"
 
-enum { SEEDS_DEFAULT_PORT = 16379 };
+enum {
+    SEEDS_DEFAULT_PORT = 16379,
+    SEEDS_BUS_PORT_ABOVE = 10000, /* bus-port 0: so far above `port` */
+};
 
 /* "host", "host:port", "[v6]:port", "[v6]", or a bare v6 address. ERR_SYNTAX:
  * no host, or no port. */

@@ -10,6 +10,9 @@
 
 #include <math.h>
 
+/* A fuller signature excludes too little to pay for stemming more words. */
+enum { USEFUL_BITS = 48 };
+
 /* The exponent's bits in the top 16 bits of each kind of element. */
 static const uint16_t exponent_masks[] = {
     [SCHEMA_FLOAT32] = 0x7f80,
@@ -286,8 +289,11 @@ document_signature(struct document *document, uint32_t field)
                 bits |= words_bit(term);
         else
             while (bits != UINT64_MAX &&
-                   words_next(words, schema, &text, &term))
+                   words_next(words, schema, &text, &term)) {
                 bits |= words_bit(stems ? words_stem(words, term) : term);
+                if (__builtin_popcountll(bits) == USEFUL_BITS)
+                    bits = UINT64_MAX;
+            }
     }
     /* A full signature excludes nothing, so it is always correct. */
     return words->has_failed ? UINT64_MAX : bits;

@@ -29,9 +29,13 @@ is_term(struct query *query, const struct query_node *leaf, struct bytes term)
 {
     struct bytes want = leaf->text;
 
-    if (leaf->is_stem)
-        return term.data[0] == want.data[0] &&
+    if (leaf->is_stem) {
+        struct bytes start = words_stem_start(want);
+
+        return term.size >= start.size &&
+               bytes_equal(bytes_of(term.data, start.size), start) &&
                bytes_equal(words_stem(&query->words, term), want);
+    }
     if (term.size < want.size) return false;
     if (leaf->is_open_left && leaf->is_open_right)
         return memmem(term.data, term.size, want.data, want.size) != NULL;
@@ -40,31 +44,40 @@ is_term(struct query *query, const struct query_node *leaf, struct bytes term)
     return bytes_equal(term, want);
 }
 
-/* Remove the first word of a phrase, if it is this one. */
-static bool
-take_from_phrase(struct bytes *phrase, struct bytes word)
+static struct bytes
+take_from_phrase(struct bytes *phrase)
 {
+    struct bytes word;
     uint32_t size;
 
     memcpy(&size, phrase->data, sizeof(size));
-    if (!bytes_equal(bytes_of(phrase->data + sizeof(size), size), word))
-        return false;
-    phrase->data += sizeof(size) + size;
-    phrase->size -= sizeof(size) + size;
-    return true;
+    word = bytes_of(phrase->data + sizeof(size), size);
+    *phrase = bytes_of(word.data + size, phrase->size - sizeof(size) - size);
+    return word;
+}
+
+/* Take the next word of the text that could contain `part`. */
+static bool
+next_with(struct query *query, struct bytes part, struct bytes *text,
+          struct bytes *word)
+{
+    words_skip(text, part);
+    return words_next(&query->words, query->schema, text, word);
 }
 
 static bool
 has_phrase(struct query *query, struct bytes phrase, struct bytes text)
 {
-    struct bytes word;
+    struct bytes first, word;
 
     if (phrase.size == 0) return text.size == 0;
-    while (words_next(&query->words, query->schema, &text, &word)) {
-        struct bytes wanted = phrase, ahead = text;
+    first = take_from_phrase(&phrase);
+    while (next_with(query, first, &text, &word)) {
+        struct bytes wanted = first, rest = phrase, ahead = text;
 
-        while (take_from_phrase(&wanted, word)) {
-            if (wanted.size == 0) return true;
+        while (bytes_equal(word, wanted)) {
+            if (rest.size == 0) return true;
+            wanted = take_from_phrase(&rest);
             if (!words_next(&query->words, query->schema, &ahead, &word))
                 return false;
         }
@@ -75,15 +88,14 @@ has_phrase(struct query *query, struct bytes phrase, struct bytes text)
 static bool
 has_text(struct query *query, const struct query_node *leaf, struct bytes text)
 {
-    const struct schema *schema = query->schema;
-    struct words *words = &query->words;
-    struct bytes term;
+    const struct schema_field *field = &query->schema->fields[leaf->field];
+    struct bytes part = leaf->text, term;
 
     if (leaf->kind == QUERY_PHRASE) return has_phrase(query, leaf->text, text);
-    while (
-        leaf->kind == QUERY_TAG
-            ? words_next_tag(words, &schema->fields[leaf->field], &text, &term)
-            : words_next(words, schema, &text, &term))
+    if (leaf->is_stem) part = words_stem_start(part);
+    while (leaf->kind == QUERY_TAG
+               ? words_next_tag(&query->words, field, &text, &term)
+               : next_with(query, part, &text, &term))
         if (is_term(query, leaf, term)) return true;
     return false;
 }

@@ -134,6 +134,51 @@ words_is_stop(const struct schema *schema, struct bytes word)
                     sizeof(word), words_compare) != NULL);
 }
 
+#define EACH(byte) (UINT64_C(0x0101010101010101) * (uint8_t)(byte))
+
+/* Set the top bit of the lowest zero byte, and perhaps those of higher ones. */
+static inline uint64_t
+mark_zero(uint64_t bytes)
+{
+    return (bytes - EACH(1)) & ~bytes;
+}
+
+/*
+ * Look for the part's first two bytes in either case, at eight places at once.
+ * An escape or a character beyond ASCII can become anything, so it stops the
+ * search too.
+ */
+void
+words_skip(struct bytes *text, struct bytes part)
+{
+    uint64_t first, second, second_mask = part.size > 1 ? EACH(0xdf) : 0;
+    size_t at = 0;
+
+    if (part.size == 0 || text->size < 9) return;
+    first = EACH(part.data[0]);
+    second = EACH(part.data[part.size > 1]);
+    for (;;) {
+        uint64_t here = bytes_little(text->data + at, 8);
+        uint64_t next = bytes_little(text->data + at + 1, 8);
+        uint64_t pair =
+            ((here ^ first) & EACH(0xdf)) | ((next ^ second) & second_mask);
+        uint64_t marks = mark_zero(pair) | mark_zero(here ^ EACH('\\')) | here;
+
+        if ((marks &= EACH(0x80)) != 0) {
+            at += (size_t)__builtin_ctzll(marks) / 8;
+            break;
+        }
+        if (at == text->size - 9) {
+            at += 8;
+            break;
+        }
+        at = at + 8 < text->size - 9 ? at + 8 : text->size - 9;
+    }
+    while (at > 0 && !words_is_separator(text->data[at - 1]))
+        at--;
+    *text = bytes_of(text->data + at, text->size - at);
+}
+
 bool
 words_next(struct words *words, const struct schema *schema, struct bytes *text,
            struct bytes *word)
@@ -210,6 +255,14 @@ words_stem(struct words *words, struct bytes word)
         return bytes_of(stem, (size_t)sb_stemmer_length(words->stemmer));
     words->has_failed = true;
     return word;
+}
+
+struct bytes
+words_stem_start(struct bytes stem)
+{
+    /* Only a short stem can differ in its second byte: "dying" becomes "die".
+     */
+    return bytes_of(stem.data, stem.size > 3 ? 2 : 1);
 }
 
 uint64_t

@@ -33,6 +33,9 @@ size_t words_span(struct bytes text);
 /* For qsort() and bsearch() of struct bytes. */
 int words_compare(const void *one, const void *other);
 bool words_is_stop(const struct schema *schema, struct bytes word);
+/* Remove words from the start of `text` that cannot contain `part` once they
+ * are folded. This is much faster than words_next(), and may leave some. */
+void words_skip(struct bytes *text, struct bytes part);
 /* Remove the next word from `text`, and return it folded and without escapes.
  * Stop words are skipped. Return false at the end. */
 bool words_next(struct words *words, const struct schema *schema,
@@ -43,8 +46,10 @@ bool words_next_tag(struct words *words, const struct schema_field *field,
 /* Remove one of the texts of a document's value; see document.h. */
 bool words_next_text(const struct schema *schema, struct bytes *value,
                      struct bytes *text);
-/* The argument stays valid. A stem begins with its word's first byte. */
+/* The argument stays valid. */
 struct bytes words_stem(struct words *words, struct bytes word);
+/* Return bytes with which every word of this stem begins. */
+struct bytes words_stem_start(struct bytes stem);
 /* Return the bit that a tag, word or stem has in signatures. */
 uint64_t words_bit(struct bytes term);
 

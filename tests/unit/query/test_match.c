@@ -88,6 +88,73 @@ CASE(match, words_are_folded_stemmed_and_split)
                    "\xff\xc3;k;\xe2\xb1\xa5", "\xff");
 }
 
+CASE(words, skipping_loses_no_word_that_contains_the_part)
+{
+    static const char *const rare[] = {"k", "K", "s",        "\\",  "-",
+                                       "É", "é", "\xc5\xbf", "\xff"};
+    static const char *const parts[] = {"k", "ks", "sk", "-k", "k-", "é", "\\"};
+    struct query_error error;
+    struct schema *schema = schema_from(HASH, &error);
+    struct rng rng = {.state = 1};
+    struct words words = {0};
+    struct buf made = {0};
+    size_t skipped = 0, found = 0;
+    int round;
+
+    for (round = 0; round < 20000; round++) {
+        struct bytes part = bytes_str(parts[round % 7]), text, word;
+        size_t counts[2] = {0};
+        int skips, left;
+
+        made.used = 0;
+        for (left = round % 40; left > 0; left--)
+            buf_must_printf(&made, "%s",
+                            rng_below(&rng, 3) == 0   ? rare[rng_below(&rng, 9)]
+                            : rng_below(&rng, 2) == 0 ? "x"
+                                                      : " ");
+        for (skips = 0; skips < 2; skips++) {
+            for (text = buf_bytes(&made);;) {
+                skipped += text.size;
+                if (skips) words_skip(&text, part);
+                skipped -= text.size;
+                if (!words_next(&words, schema, &text, &word)) break;
+                if (memmem(word.data, word.size, part.data, part.size) != NULL)
+                    counts[skips] += word.size;
+            }
+        }
+        cr_assert(eq(sz, counts[0], counts[1]), "round %d", round);
+        found += counts[0];
+    }
+    cr_expect(skipped > 10000 && found > 10000);
+    buf_deinit(&made);
+    words_deinit(&words);
+    schema_free(schema);
+}
+
+/* Matching relies on this property of libstemmer. */
+CASE(words, a_word_begins_with_the_start_of_its_stem)
+{
+    static const char *const ends[] = {
+        "",     "s",      "y",       "ed",  "ies",  "ied",   "ing",   "ying",
+        "edly", "yingly", "ational", "bli", "enci", "iviti", "bility"};
+    struct words words = {0};
+    char word[16];
+    size_t i, end;
+
+    for (i = 0; i < 26 * 27; i++) {
+        for (end = 0; end < sizeof(ends) / sizeof(ends[0]); end++) {
+            const char head[] = {(char)('a' + i / 27),
+                                 (char)(i % 27 < 26 ? 'a' + i % 27 : 0), 0};
+            struct bytes start;
+
+            (void)snprintf(word, sizeof(word), "%s%s", head, ends[end]);
+            start = words_stem_start(words_stem(&words, bytes_str(word)));
+            cr_expect(strncmp(word, start.data, start.size) == 0, "%s", word);
+        }
+    }
+    words_deinit(&words);
+}
+
 CASE(match, a_phrase_needs_adjacent_words_of_one_text)
 {
     expect_matches("t=red red fox of the hills;u=", "",

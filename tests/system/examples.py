@@ -1,6 +1,28 @@
 """Run a page's `console` blocks as its reader would, and check the output.
 
-"Write an example" in contributing.md has the notation.
+test_examples.py runs all such blocks of a page in order, with free ports in
+place of the usual ones. A line's beginning says what it is:
+
+    $                 A shell command. It continues on lines that are indented
+                      by two spaces or more.
+    [10.0.0.1]$       The same, on another host
+    127.0.0.1:6380>   A command in redis-cli. Each address has one connection,
+                      until the block ends.
+    >>>               A line of Python
+    anything else     Output, in which ... stands for any text
+
+A block without a prompt is the next message of the previous block's subscriber.
+
+A reply must match in full. A shell command must print every line that is
+shown, but may print more, and in any order. If no line is shown, it must exit
+with 0. Times, sizes, node numbers and the figures in tables may differ; list
+anything else that varies in VARIES of test_examples.py. Reports such as
+`kula-ctl status` are repeated until they match, so use one to wait for a state.
+
+Most pages share the ring of utils/start, which is flushed for each page. Such
+a page must undo its settings. To stop nodes or pass options, begin the page
+with utils/start or kula-server. It then gets its own servers, and runs only
+with --full.
 """
 
 import contextlib

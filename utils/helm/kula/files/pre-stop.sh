@@ -4,6 +4,9 @@
 # Kubernetes does not say why a pod ends, so this reads the StatefulSet's replica
 # count. A pod beyond it leaves the ring. Any other waits for its permit to stop.
 # Kubernetes sends SIGTERM when this script ends, whatever its exit status.
+#
+# A pod that is not a member yet ends at once. The wait is at most HOPELESS_S if the
+# release was uninstalled, `copies` is below 3, or the node rejects the pod's password.
 set -u
 # shellcheck source=/dev/null
 . /etc/kula/api.sh

@@ -223,9 +223,16 @@ ordered_world_sources = tests/sim/ordered_world.c \
 	tests/sim/ordered_clients.c tests/sim/ordered_crashes.c
 check_PROGRAMS += tests/sim/ordered_swarm
 tests_sim_ordered_swarm_SOURCES = tests/sim/swarms/ordered_swarm.c \
-	$(ordered_world_sources)
+	tests/sim/ordered_faults.c $(ordered_world_sources)
 tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/search_swarm
+tests_sim_search_swarm_SOURCES = tests/sim/swarms/search_swarm.c \
+	tests/sim/swarms/search_clients.c tests/sim/swarms/search_history.c \
+	tests/sim/swarms/search_model.c tests/sim/ordered_world.c \
+	tests/sim/ordered_faults.c tests/sim/ordered_crashes.c
+tests_sim_search_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_search_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/lease_swarm
 tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/swarms/lease_clients.c \

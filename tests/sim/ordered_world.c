@@ -55,6 +55,8 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
               uint32_t started, bool is_noisy)
 {
     world->ring.started = world->ring.seeds = started;
+    world->members = (1U << started) - 1;
+    world->is_noisy = is_noisy;
     world->sim =
         sim_new(&(struct sim_config){.seed = seed,
                                      .nodes = world->nodes,

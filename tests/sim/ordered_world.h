@@ -18,7 +18,11 @@ struct ordered_world {
     uint32_t nodes;            /* that exist; some may be down */
     /* A bit for each node whose clients may get errors. */
     uint32_t disturbed;
-    char failure[200]; /* the first; empty: none */
+    uint32_t members; /* a bit for each node that is in the ring */
+    uint32_t levels[ORDERED_NODES_MAX]; /* as last seen; 0 for a new node */
+    bool is_calm;                       /* ends ordered_shake() */
+    bool is_noisy;
+    char failure[320]; /* the first; empty: none */
     struct ordered_clients *clients;
     uint64_t replies, errors;
     int64_t longest_ms; /* that a client of an undisturbed node has waited */
@@ -44,6 +48,16 @@ bool ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
 uint32_t ordered_level(const struct ordered_world *world, uint32_t node);
 /* The number of the node in the ring, or 0. */
 uint32_t ordered_number(const struct ordered_world *world, uint32_t node);
+
+/* ordered_faults.c */
+/* Return one of the nodes whose bits are set. */
+uint32_t ordered_pick(struct ordered_world *world, uint32_t among);
+/* Start partitions and pauses in the background. `context` is the world. */
+void ordered_shake(void *context);
+/* One node fails and returns, or a member changes. Adds to `disturbed`. */
+void ordered_disturb(struct ordered_world *world);
+/* A node joins, or this one leaves or is removed. */
+void ordered_change_members(struct ordered_world *world, uint32_t node);
 
 /* ordered_crashes.c; these need a commit log. */
 /* Perhaps crash two nodes or all, without losing an acknowledged write. */

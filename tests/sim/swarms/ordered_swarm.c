@@ -38,17 +38,13 @@ enum {
     FAILURES_MAX = 5,
     PAUSE_MAX_MS = 4000,
     WATCH_MS = 5,
-    RETRY_MS = 100,
-    DC1 = 0x55 /* the even nodes */
+    RETRY_MS = 100
 };
 
 struct run {
     struct ordered_world world;
-    bool is_rough, is_noisy, is_calm;
-    uint32_t members; /* a bit for each node that is in the ring */
-    bool is_raising, was_early;
-    uint32_t levels[ORDERED_NODES_MAX]; /* as last seen */
-    int64_t mixed_ms;                   /* while they differed */
+    bool is_rough, is_raising, was_early;
+    int64_t mixed_ms; /* while the nodes' levels differed */
 };
 
 struct options {
@@ -80,54 +76,10 @@ roll(struct run *run, uint32_t below)
     return (uint32_t)rng_below(sim_rng(run->world.sim), below);
 }
 
-static uint32_t
-pick(struct run *run, uint32_t among)
-{
-    for (;;) {
-        uint32_t node = roll(run, run->world.nodes);
-
-        if (among >> node & 1) return node;
-    }
-}
-
 static void
 wait_up_to(struct run *run, uint32_t most_ms)
 {
     (void)sim_run_for(run->world.sim, 1 + roll(run, most_ms));
-}
-
-/* ---- Faults that lose no data, in the background ---- */
-
-static void
-heal(void *context)
-{
-    sim_heal(((struct run *)context)->world.sim);
-}
-
-static void
-shake(void *context)
-{
-    struct run *run = context;
-    struct sim *sim = run->world.sim;
-    uint32_t node = pick(run, run->members), side = roll(run, 256);
-    int64_t until_ms = sim_now_ms(sim) + 1 + roll(run, 1500);
-
-    if (run->is_calm) return;
-    /* Cut the WAN, perhaps with one node on the wrong side. */
-    if (run->world.ring.home != NULL && side % 2 == 0)
-        side = DC1 ^ roll(run, 2) << node;
-    switch (roll(run, 4)) {
-    case 0: sim_partition(sim, side, ~side & 255); break;
-    case 1:
-        sim_cut(sim, node, pick(run, run->members & ~(1U << node)), true);
-        break;
-    case 2:
-        if (sim_is_up(sim, node)) sim_pause(sim, node, until_ms);
-        break;
-    default: sim_reset_one(sim);
-    }
-    sim_at(sim, until_ms, heal, run);
-    sim_at(sim, sim_now_ms(sim) + 1 + roll(run, 3000), shake, run);
 }
 
 /* ---- Data centres ---- */
@@ -157,20 +109,12 @@ change_votes(void *context)
     struct run *run = context;
     struct sim *sim = run->world.sim;
     const char *line = lines[roll(run, ARRAY_LEN(lines))];
-    uint32_t node = pick(run, run->members);
+    uint32_t node = ordered_pick(&run->world, run->world.members);
 
     /* A node that has yet to join would keep the value to itself. */
-    if (!run->is_calm && ordered_number(&run->world, node) != 0 &&
+    if (!run->world.is_calm && ordered_number(&run->world, node) != 0 &&
         !sim_ring_view(sim, node)->is_alone)
         sim_say(sim, node, 0, line);
-}
-
-/* Return the members that are in the node's data centre. */
-static uint32_t
-neighbours_of(const struct run *run, uint32_t node)
-{
-    if (run->world.ring.datacenters == 0) return run->members;
-    return run->members & (uint32_t)DC1 << node % 2;
 }
 
 /* ---- Feature levels ---- */
@@ -192,11 +136,11 @@ watch_levels(void *context)
             sim_ring_view(world->sim, i)->is_alone)
             continue;
         level = ordered_level(world, i);
-        if (level < run->levels[i] ||
+        if (level < run->world.levels[i] ||
             (level > world->level && !run->is_raising))
             ordered_fail(world, "node %u went from level %u to %u", i,
-                         run->levels[i], level);
-        run->levels[i] = level;
+                         run->world.levels[i], level);
+        run->world.levels[i] = level;
         seen |= 1U << level;
     }
     if (seen >> FEATURE_LEVEL_MAX && seen >> world->level & 1)
@@ -247,10 +191,11 @@ raise_level(void *context)
     uint32_t raised = 0;
 
     for (uint32_t i = 0; i < run->world.nodes; i++)
-        raised |= (uint32_t)(run->levels[i] == FEATURE_LEVEL_MAX) << i;
+        raised |= (uint32_t)(run->world.levels[i] == FEATURE_LEVEL_MAX) << i;
     run->is_raising = true;
-    if (run->was_early ? run->members & ~raised : !(run->members & raised))
-        sim_say(sim, pick(run, run->members), 0,
+    if (run->was_early ? run->world.members & ~raised
+                       : !(run->world.members & raised))
+        sim_say(sim, ordered_pick(&run->world, run->world.members), 0,
                 "KULA.FEATURE RAISE FORCE\r\n");
     sim_at(sim, sim_now_ms(sim) + RETRY_MS, raise_level, run);
 }
@@ -273,111 +218,10 @@ static void
 check_raise(struct run *run)
 {
     for (uint32_t i = 0; i < run->world.nodes; i++) {
-        if (run->members >> i & 1 && run->levels[i] != FEATURE_LEVEL_MAX)
+        if (run->world.members >> i & 1 &&
+            run->world.levels[i] != FEATURE_LEVEL_MAX)
             ordered_fail(&run->world, "node %u is still at level %u", i,
-                         run->levels[i]);
-    }
-}
-
-/* ---- One node at a time ---- */
-
-static void
-await_exit(struct run *run, uint32_t node)
-{
-    for (uint32_t i = 0; i < 1200 && sim_is_up(run->world.sim, node); i++)
-        (void)sim_run_for(run->world.sim, 100);
-    if (sim_is_up(run->world.sim, node))
-        ordered_fail(&run->world, "node %u did not stop", node);
-}
-
-/* A proposal can be refused or lost while the ring is shaken. */
-static void
-remove_member(struct run *run, uint32_t node, uint32_t number, const char *how)
-{
-    struct sim *sim = run->world.sim;
-    char line[64];
-
-    run->members &= ~(1U << node);
-    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY %s %u", how,
-                   number);
-    for (uint32_t i = 0; i < 100; i++) {
-        uint32_t asked = pick(run, run->members);
-
-        if (ordered_is_dismissed(&run->world, asked, number)) return;
-        (void)sim_call(sim, asked, line);
-        (void)sim_run_for(sim, 500);
-    }
-    ordered_fail(&run->world, "%s was not agreed", line);
-}
-
-static void
-change_members(struct run *run, uint32_t node)
-{
-    struct ordered_world *world = &run->world;
-    uint32_t outside = ~run->members & ((1U << world->nodes) - 1);
-    uint32_t number = ordered_number(world, node);
-
-    if (outside != 0 &&
-        (__builtin_popcount(neighbours_of(run, node)) <= 3 || roll(run, 2))) {
-        node = pick(run, outside);
-        world->disturbed |= 1U << node;
-        sim_wipe(world->sim, node);
-        run->levels[node] = 0;
-        sim_start(world->sim, node);
-        run->members |= 1U << node;
-    } else if (roll(run, 2)) {
-        remove_member(run, node, number, "LEAVE");
-        await_exit(run, node);
-    } else {
-        sim_crash(world->sim, node, roll(run, 2));
-        remove_member(run, node, number, "REMOVE");
-    }
-}
-
-static void
-disturb(struct run *run)
-{
-    struct sim *sim = run->world.sim;
-    uint32_t node = pick(run, run->members);
-    uint32_t other = pick(run, run->members & ~(1U << node));
-    uint32_t kind = roll(run, 9);
-
-    if (run->is_noisy)
-        printf("%lld: event %u, nodes %u and %u\n", (long long)sim_now_ms(sim),
-               kind, node, other);
-    if (kind > 1 && kind != 6) run->world.disturbed |= 1U << node;
-    switch (kind) {
-    case 0: sim_reset_between(sim, node, other); break;
-    case 1:
-        sim_partition(sim, 1U << node, 1U << other);
-        wait_up_to(run, PAUSE_MAX_MS);
-        sim_heal(sim);
-        break;
-    case 2:
-        sim_crash(sim, node, roll(run, 2));
-        wait_up_to(run, PAUSE_MAX_MS);
-        sim_start(sim, node);
-        break;
-    case 3:
-        sim_pause(sim, node, sim_now_ms(sim) + 1 + roll(run, PAUSE_MAX_MS));
-        (void)sim_run_for(sim, PAUSE_MAX_MS);
-        break;
-    case 4:
-        sim_partition(sim, 1U << node, ~(1U << node) & 255);
-        wait_up_to(run, PAUSE_MAX_MS);
-        sim_heal(sim);
-        break;
-    case 5:
-        (void)sim_call(sim, node, "SHUTDOWN");
-        await_exit(run, node);
-        wait_up_to(run, PAUSE_MAX_MS);
-        if (!sim_is_up(sim, node)) sim_start(sim, node);
-        break;
-    case 6:
-        sim_busy(sim, node, sim_now_ms(sim) + 1 + roll(run, PAUSE_MAX_MS));
-        (void)sim_run_for(sim, PAUSE_MAX_MS);
-        break;
-    default: change_members(run, node);
+                         run->world.levels[i]);
     }
 }
 
@@ -394,14 +238,14 @@ run_events(struct run *run)
         if (i == raising) start_raise(run);
         if (world->level != 0 && i < raising && raising - i <= 2 &&
             roll(run, 3) > 0)
-            raise_early(run, pick(run, run->members));
+            raise_early(run, ordered_pick(&run->world, run->world.members));
         if (world->ring.home != NULL) {
             sim_at(world->sim, sim_now_ms(world->sim) + roll(run, 600),
                    change_votes, run);
             wait_up_to(run, 600);
         }
         if (world->has_threads && roll(run, 2)) sim_await_write(world->sim);
-        disturb(run);
+        ordered_disturb(world);
         if (world->log != NULL) ordered_crash(world);
         (void)ordered_settle(world);
         (void)sim_run_for(world->sim, 200);
@@ -425,8 +269,7 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
 {
     const bool has_log = options.has_log, has_threads = options.has_threads;
     const uint64_t seed = number % SIM_TOKENS;
-    struct run run = {.is_rough = seed % 2 == 1 || options.has_home,
-                      .is_noisy = options.is_noisy};
+    struct run run = {.is_rough = seed % 2 == 1 || options.has_home};
     struct ordered_world *world = &run.world;
     uint32_t started = options.has_home ? 6 + (uint32_t)(seed % 2)
                                         : 3 + (uint32_t)(seed / 2 % 3);
@@ -459,7 +302,6 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
         .clock_offset_ms = 100};
     if (options.has_home) add_datacenters(&world->ring, seed);
     world->ring.frees_numbers = past_frees_numbers(seed);
-    run.members = (1U << started) - 1;
     ordered_start(world, seed,
                   has_threads ? sim_threads_of_seed(seed)
                               : 1 + (uint32_t)(seed / 6 % 3),
@@ -468,16 +310,16 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
     if (options.has_levels) watch_levels(&run);
     if (run.is_rough) {
         world->disturbed = UINT32_MAX;
-        shake(&run);
+        ordered_shake(world);
     }
     ordered_clients_start(world);
     run_events(&run);
     if (has_log && world->failure[0] == '\0') {
         world->disturbed = UINT32_MAX;
-        change_members(&run, pick(&run, run.members));
+        ordered_change_members(world, ordered_pick(world, world->members));
         ordered_cut_power(world);
     }
-    run.is_calm = true;
+    world->is_calm = true;
     (void)sim_run_for(world->sim, 1500);
     (void)ordered_settle(world);
     ordered_clients_end(world);

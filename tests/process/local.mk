@@ -27,4 +27,4 @@ sanitize_scripts += tests/process/ring_bus.py tests/process/hostile.py \
 	    tests/process/test_save.py)
 
 check_long_scripts += tests/process/helm_long tests/process/placement_long
-check_long_scripts += tests/process/zone_outage_long
+check_long_scripts += tests/process/zone_outage_long tests/process/search_long

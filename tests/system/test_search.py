@@ -1,0 +1,147 @@
+"""Searches through redis-py, on real nodes that fail and fill up."""
+
+import os
+import random
+import statistics
+import struct
+import time
+
+import pytest
+import redis
+from redis.commands.search.field import NumericField, TagField, TextField
+from redis.commands.search.query import Query
+
+from harness import wait_for
+
+CACHE_SECONDS = 600 if os.environ.get("KULA_LONG") else 20
+DIMENSIONS, MAXMEMORY = 1536, 48 << 20
+
+
+def ids(result):
+    return [document.id for document in result.docs]
+
+
+class Cache:
+    """A semantic cache as RedisVL keeps it: a hash for each prompt."""
+
+    def __init__(self, node):
+        dice = random.Random(1)
+        self.series = struct.pack(
+            "<200000f", *(dice.gauss(0, 1) for _ in range(200000)))
+        self.count = 0
+        node.call(*"FT.CREATE cache PREFIX 1 cache: SCHEMA prompt TEXT user TAG"
+                  f" vector VECTOR HNSW 6 TYPE FLOAT32 DIM {DIMENSIONS}"
+                  " DISTANCE_METRIC COSINE".split())
+
+    def vector(self, number):
+        return self.series[4 * number:4 * (number + DIMENSIONS)]
+
+    def store(self, client, count):
+        pipeline = client.pipeline(transaction=False)
+        for number in range(self.count, self.count + count):
+            pipeline.hset(f"cache:{number}", mapping={
+                "prompt": f"question {number}", "user": f"u{number % 7}",
+                "response": os.urandom(1200).hex(),
+                "vector": self.vector(number)})
+        pipeline.execute()
+        self.count += count
+
+    def check(self, client, number):
+        """Return true if the prompt is cached."""
+        query = (Query(f"(@user:{{u{number % 7}}})=>[KNN 3 @vector $v AS d]")
+                 .return_fields("prompt", "d").sort_by("d").dialect(2))
+        found = client.ft("cache").search(query, {"v": self.vector(number)})
+        assert len(set(ids(found))) == found.total == 3
+        if found.docs[0].id != f"cache:{number}":
+            return False
+        assert found.docs[0].prompt == f"question {number}"
+        assert float(found.docs[0].d) == 0
+        return True
+
+
+def test_every_node_finds_the_last_write(common_ring):
+    clients = [node.client() for node in common_ring]
+    clients[0].ft("books").create_index(
+        [TextField("title"), TagField("shelf"), NumericField("year")])
+    for year in range(25):
+        clients[year % 5].hset(f"book:{year}", mapping={
+            "title": "Running a ring", "shelf": "ab"[year % 2], "year": year})
+        found = clients[(year + 1) % 5].ft("books").search(
+            Query("runs").sort_by("year", asc=False).paging(0, 1))
+        assert (found.total, ids(found)) == (year + 1, [f"book:{year}"])
+    for client in clients:
+        page = client.ft("books").search(
+            Query("@shelf:{a}").sort_by("year").paging(10, 10))
+        assert ids(page) == ["book:20", "book:22", "book:24"]
+        assert int(client.ft("books").info()["num_docs"]) == 25
+    clients[1].execute_command("FT.DROPINDEX", "books", "DD")
+    assert clients[2].dbsize() == 0
+    with pytest.raises(redis.ResponseError, match="no such index"):
+        clients[3].ft("books").search("*")
+
+
+def test_a_search_keeps_its_place_in_a_pipeline(start_node):
+    client = start_node().client()
+    client.ft("i").create_index([TagField("state")])
+    pipeline = client.pipeline(transaction=False)
+    for number in range(50):
+        pipeline.hset(f"job:{number}", "state", "new")
+        pipeline.execute_command("FT.SEARCH", "i", "@state:{new}", "NOCONTENT")
+        pipeline.hset(f"job:{number}", "state", "done")
+    assert pipeline.execute()[1::3] == [[1, f"job:{n}"] for n in range(50)]
+
+
+@pytest.mark.ci
+def test_searches_are_whole_after_a_freeze_and_a_crash(start_ring):
+    ring = start_ring(3)
+    cache = Cache(ring[0])
+    cache.store(ring[0].client(), 30)
+    for frozen, other in zip(ring, (ring[1], ring[2], ring[0])):
+        waiting = frozen.client()
+        frozen.pause()
+        cache.store(other.client(), 10)
+        waiting.connection.send_command("FT.SEARCH cache * LIMIT 0 0")
+        frozen.resume()
+        assert waiting.connection.read_response() == [cache.count]
+    ring[0].kill()
+    client = ring[1].client()
+    assert all(cache.check(client, number) for number in range(cache.count))
+
+
+@pytest.mark.full
+def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
+    ring = start_ring(4, "--maxmemory", MAXMEMORY, "--replicas", 3,
+                      "--maxmemory-policy", "allkeys-lru", "--io-threads", 1)
+    lasting, victim = ring[:3], ring[3]
+    clients = [node.client() for node in lasting]
+    cache = Cache(ring[0])
+    while not all(node.info("stats")["evicted_keys"] for node in ring):
+        cache.store(clients[0], 200)
+    events = [victim.kill, lambda: ring.add()[0].start(wait=False), None]
+    periods, searches = [], 0
+    for event in events:
+        samples, end = [], time.monotonic() + CACHE_SECONDS / len(events)
+        while time.monotonic() < end:
+            for writer, reader in zip(clients, clients[1:] + clients[:1]):
+                cache.store(writer, 2)
+                # Only eviction may cause a miss.
+                for number in cache.count - 1, random.randrange(cache.count):
+                    assert (cache.check(reader, number)
+                            or not reader.exists(f"cache:{number}"))
+                    searches += 1
+            samples += [node.memory() for node in lasting]
+            time.sleep(0.1)
+        periods.append(samples)
+        if event:
+            event()
+    wait_for(lambda: ring[4].info("everything")["search_rows"] > 0)
+    wait_for(lambda: clients[0].ft("cache").search("*").total
+             == clients[0].dbsize() > 0)
+    medians = [statistics.median(samples) for samples in periods]
+    peak = max(map(max, periods))
+    print(f"{searches} searches, {cache.count} writes,",
+          f"{clients[0].dbsize()} keys left; resident MiB by period:",
+          *(f"{median / 2**20:.1f}" for median in medians),
+          f"peak {peak / 2**20:.1f}, limit {MAXMEMORY >> 20}")
+    assert max(medians) <= 1.05 * min(medians)
+    assert peak <= 1.1 * MAXMEMORY

@@ -243,3 +243,9 @@ def test_the_generator_refuses_bad_routes(tmp_path, text, error):
     done = run(LOAD, "--port", free_port(), "--users", 1, "--read", "GET KEY",
                "--routes", tmp_path / "routes")
     assert done.returncode == 1 and error in done.stderr
+
+
+@pytest.mark.full
+def test_the_search_benchmark_checks_its_replies():
+    output = bench("search", "--keys", 1000, "--runs", 1)
+    assert len(re.findall(r" (met|MISSED)$", output, re.MULTILINE)) == 10

@@ -23,7 +23,9 @@ value_find(const redisReply *map, const char *name)
     for (i = 0; i + 1 < count; i += 2) {
         const redisReply *at = map->element[i];
 
-        if (at->type == REDIS_REPLY_STRING && !strcmp(at->str, name))
+        if ((at->type == REDIS_REPLY_STRING ||
+             at->type == REDIS_REPLY_STATUS) &&
+            !strcmp(at->str, name))
             return map->element[i + 1];
     }
     return NULL;

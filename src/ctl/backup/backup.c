@@ -375,20 +375,29 @@ write_users(struct backup_job *job, struct cut_node *node)
 }
 
 static bool
-write_rules(struct backup_job *job, struct cut_node *node)
+write_lines(struct backup_job *job, struct cut_node *node,
+            const char *subcommand, const char *aux)
 {
-    redisReply *rules;
+    redisReply *lines;
     bool is_ok;
 
-    if (!node->has_rules) return true; /* release 0.2 lacks the subcommand */
-    cut_send(node, "RULES");
-    rules = cut_receive(&job->cut, node, REDIS_REPLY_ARRAY);
-    is_ok = rules != NULL;
-    for (size_t i = 0; is_ok && i < value_count(rules); i++)
-        is_ok =
-            write_aux(job, BACKUP_AUX_RULE, value_bytes(value_at(rules, i)));
-    freeReplyObject(rules);
+    cut_send(node, "%s", subcommand);
+    lines = cut_receive(&job->cut, node, REDIS_REPLY_ARRAY);
+    is_ok = lines != NULL;
+    for (size_t i = 0; is_ok && i < value_count(lines); i++)
+        is_ok = write_aux(job, aux, value_bytes(value_at(lines, i)));
+    freeReplyObject(lines);
     return is_ok;
+}
+
+/* Older releases lack these subcommands. */
+static bool
+write_rules_and_indexes(struct backup_job *job, struct cut_node *node)
+{
+    return (!node->has_rules ||
+            write_lines(job, node, "RULES", BACKUP_AUX_RULE)) &&
+           (!node->has_indexes ||
+            write_lines(job, node, "INDEXES", BACKUP_AUX_INDEX));
 }
 
 /* The new file has its own header and function libraries. */
@@ -410,7 +419,8 @@ pass_item(void *context, const struct rdb_item *item)
             (void)number_parse_int(item->element.value, &job->time_ms);
         } else if (bytes_equal(name, BYTES_LIT(BACKUP_AUX_USER))) {
             job->users++;
-        } else if (!bytes_equal(name, BYTES_LIT(BACKUP_AUX_RULE))) {
+        } else if (!bytes_equal(name, BYTES_LIT(BACKUP_AUX_RULE)) &&
+                   !bytes_equal(name, BYTES_LIT(BACKUP_AUX_INDEX))) {
             return true;
         }
     }
@@ -451,7 +461,7 @@ produce(void *context, rdb_visitor *write, void *writer)
     job->time_ms = first->time_ms;
     return write_aux(job, BACKUP_AUX_TIME,
                      bytes_of(time, number_format_int(time, job->time_ms))) &&
-           write_users(job, first) && write_rules(job, first) &&
+           write_users(job, first) && write_rules_and_indexes(job, first) &&
            write_keys(job);
 }
 

@@ -6,6 +6,8 @@
  *     kula-rule     "prefix POLICY NAME" or "database POLICY INDEX"; one for
  *                   each eviction rule. From feature level 9, also
  *                   "compression yes|no PREFIX".
+ *     kula-index    the arguments of FT.CREATE (migrate/index_command.h); one
+ *                   for each search index
  */
 #ifndef CTL_BACKUP_BACKUP_H
 #define CTL_BACKUP_BACKUP_H
@@ -16,5 +18,6 @@
 #define BACKUP_AUX_TIME RDB_AUX_BACKUP
 #define BACKUP_AUX_USER "kula-user"
 #define BACKUP_AUX_RULE "kula-rule"
+#define BACKUP_AUX_INDEX RDB_AUX_INDEX
 
 #endif

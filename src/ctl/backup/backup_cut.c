@@ -175,6 +175,7 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
     node->is_in_ring = value_bool(reply, "in_ring");
     node->has_stubs = value_bool(reply, "has_stubs");
     node->has_rules = value_bool(reply, "has_rules");
+    node->has_indexes = value_bool(reply, "has_indexes");
     return is_same || hinder(cut, "a primary changed, or the pause timed out");
 }
 

@@ -30,7 +30,7 @@ struct cut_node {
     uint8_t slots[SLOT_COUNT / 8]; /* that its snapshot supplies */
     uint32_t slot_count;
     int64_t layout, time_ms;
-    bool has_log, is_drained, is_in_ring, has_stubs, has_rules;
+    bool has_log, is_drained, is_in_ring, has_stubs, has_rules, has_indexes;
     bool was_asked;    /* in the present round */
     redisReply *files; /* owned; the reply to FILES */
 };

@@ -1,6 +1,6 @@
 /*
  * The verb restore: an import of a backup's file into an empty ring. Its
- * rules come before the keys, and its users after them.
+ * rules come before the keys, and its search indexes and users after them.
  */
 #include "ctl/backup/backup.h"
 
@@ -8,6 +8,7 @@
 #include "bus/wire.h"
 #include "ctl/backup/restore_rules.h"
 #include "ctl/migrate/import.h"
+#include "ctl/migrate/index_command.h"
 #include "ctl/migrate/user_rules.h"
 
 #include <errno.h>
@@ -19,8 +20,8 @@ enum { LINES_BYTES_MAX = 128 * 1024 * 1024 }; /* above any ring's catalog */
 struct restore {
     struct import import;
     bool is_backup;
-    struct buf users, rules; /* their lines, each with its length */
-    uint64_t user_count, rule_count;
+    struct buf users, rules, indexes; /* their lines, each with its length */
+    uint64_t user_count, rule_count, lost_indexes;
 };
 
 /* ---- The file ---- */
@@ -30,7 +31,7 @@ keep_line(struct restore *restore, struct buf *lines, struct bytes line)
 {
     if (lines->used + line.size > LINES_BYTES_MAX)
         return failure_set(&restore->import.failure, CTL_DAMAGED,
-                           "the backup has too many users or rules");
+                           "the backup has too many users, rules or indexes");
     wire_put_bytes(lines, line);
     return true;
 }
@@ -47,6 +48,8 @@ note_item(void *context, const struct rdb_item *item)
         restore->rule_count++;
         return keep_line(restore, &restore->rules, item->element.value);
     }
+    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_INDEX)))
+        return keep_line(restore, &restore->indexes, item->element.value);
     if (!bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_USER)))
         return true;
     restore->user_count++;
@@ -123,6 +126,24 @@ set_users(struct restore *restore)
     return true;
 }
 
+/* ---- Search indexes ---- */
+
+static bool
+create_indexes(struct restore *restore)
+{
+    struct wire_reader lines = wire_reader(buf_bytes(&restore->indexes));
+    struct import *import = &restore->import;
+
+    while (!wire_is_done(&lines) && import->failure.code == CTL_OK) {
+        struct bytes words = wire_bytes(&lines);
+        enum index_creation result = index_command_run(&import->ring, words);
+
+        if (result == INDEX_EXISTED) index_command_note_kept(words);
+        restore->lost_indexes += result == INDEX_REFUSED;
+    }
+    return import->failure.code == CTL_OK;
+}
+
 /* ---- The verb ---- */
 
 /* `evictions` may be NULL. */
@@ -159,7 +180,8 @@ load_backup(struct restore *restore, const char *path)
                            path);
     if (!restore_rules(&import->ring, buf_bytes(&restore->rules), &rules))
         return false;
-    if (!load_keys(import, path, &evictions) || !set_users(restore)) {
+    if (!load_keys(import, path, &evictions) || !create_indexes(restore) ||
+        !set_users(restore)) {
         meter_note(
             "the ring now has a part of the backup; run FLUSHALL before you "
             "try again");
@@ -170,6 +192,12 @@ load_backup(struct restore *restore, const char *path)
                            "the backup is restored, but without %" PRIu64
                            " of its eviction and compression rules%s",
                            restore->rule_count - rules,
+                           evictions > 0 ? ", and the nodes evicted keys" : "");
+    if (restore->lost_indexes > 0)
+        return failure_set(&import->failure, CTL_NEGATIVE,
+                           "the backup is restored, but without %" PRIu64
+                           " of its search indexes%s",
+                           restore->lost_indexes,
                            evictions > 0 ? ", and the nodes evicted keys" : "");
     return evictions <= 0 ||
            failure_set(&import->failure, CTL_NEGATIVE,
@@ -208,7 +236,9 @@ int
 restore_run(struct ctl *ctl)
 {
     struct restore restore = {
-        .import = {.ctl = ctl, .loader.skipped = &restore.import.skipped}};
+        .import = {.ctl = ctl,
+                   .loader = {.skipped = &restore.import.skipped,
+                              .knows_indexes = true}}};
     struct import *import = &restore.import;
     struct buf path = {0};
     struct stat status;
@@ -230,6 +260,7 @@ restore_run(struct ctl *ctl)
     import_deinit(import);
     buf_deinit(&restore.users);
     buf_deinit(&restore.rules);
+    buf_deinit(&restore.indexes);
     buf_deinit(&path);
     return is_ok ? CTL_OK
                  : ctl_fail(ctl, import->failure.code, "%s",

@@ -357,6 +357,20 @@ write_header(struct export *export, const redisReply *libraries)
     }
 }
 
+/* Other servers could not read them. */
+static bool
+note_indexes(struct export *export)
+{
+    redisReply *names =
+        pipeline_try(&export->ring, 0, PIPELINE_WORDS(BYTES_LIT("FT._LIST")));
+
+    if (value_count(names) > 0)
+        meter_note("search indexes are left out of the file; a backup, or an "
+                   "export to a server, has them");
+    freeReplyObject(names);
+    return export->failure->code == CTL_OK;
+}
+
 static bool
 write_preamble(struct export *export)
 {
@@ -560,7 +574,7 @@ export_run(struct ctl *ctl)
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
             pipeline_open_ring(&export.ring, ctl, &failure) &&
-            write_preamble(&export) &&
+            note_indexes(&export) && write_preamble(&export) &&
             fetch_scan(&export.ring, write_keys, &export) &&
             check_target(&export) && finish_file(&export) &&
             publish_file(&export);

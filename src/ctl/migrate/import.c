@@ -425,7 +425,11 @@ copy_server(struct import *import, struct source *source)
         .from = &source->pipeline,
         .to = import->loader.ring,
         .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
-    if (!carry_over_run(&import->settings)) return;
+    import->indexes = (struct index_copy){.from = &source->pipeline,
+                                          .to = import->loader.ring};
+    import->loader.knows_indexes = true;
+    if (!carry_over_run(&import->settings) || !index_copy_run(&import->indexes))
+        return;
     if (import->ctl->is_following) prepare_cut_over(import, source);
     import->owns_ring = import->was_empty && !source->is_cluster;
     import->uses_scan |= import->ctl->method == METHOD_SCAN;
@@ -434,6 +438,7 @@ copy_server(struct import *import, struct source *source)
         !(scan_import_run(import, source) && confirm_scan(import, source) &&
           confirm_target(import)))
         return;
+    if (!index_copy_run(&import->indexes)) return;
     find_directives(import);
     if (import->ctl->is_following &&
         source_is_link_down(source, &import->is_link_down) &&
@@ -456,7 +461,8 @@ run_from(struct import *import, struct file *file, struct source *source)
     evictions = import_count_evictions(import);
     if (source != NULL) {
         copy_server(import, source);
-        import->loader.other_problems += import->settings.problems;
+        import->loader.other_problems +=
+            import->settings.problems + import->indexes.problems;
     } else if (file != NULL && check_file(file) &&
                read_file(file, loader_add, &import->loader)) {
         (void)loader_flush(&import->loader);
@@ -472,6 +478,7 @@ import_deinit(struct import *import)
 {
     pipeline_close(&import->ring);
     carry_over_deinit(&import->settings);
+    index_copy_deinit(&import->indexes);
     loader_deinit(&import->loader);
     key_report_deinit(&import->skipped);
     key_report_deinit(&import->extra);

@@ -8,6 +8,7 @@
 #define CTL_MIGRATE_IMPORT_H
 
 #include "ctl/migrate/carry_over.h"
+#include "ctl/migrate/index_copy.h"
 #include "ctl/migrate/loader.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/migrate/source.h"
@@ -30,6 +31,7 @@ struct import {
     bool is_extra_unknown;   /* the target refused the search */
     struct loader loader;
     struct carry_over settings;
+    struct index_copy indexes;
     const struct source *source; /* NULL for a file */
     struct buf directives; /* that the ring lacks for the source's Sentinels */
     /* of --follow */

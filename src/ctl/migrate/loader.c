@@ -3,6 +3,7 @@
 #include "ctl/migrate/meter.h"
 #include "ctl/wait.h"
 #include "storage/object/limits.h"
+#include "storage/rdb/reader.h"
 #include "storage/types/bloom.h"
 
 #include <inttypes.h>
@@ -413,6 +414,13 @@ loader_add(void *context, const struct rdb_item *item)
         begin_key(loader, &item->key);
     } else if (item->kind == RDB_LIBRARY) {
         return add_library(loader, item->text);
+    } else if (rdb_item_has_indexes(item)) {
+        if (!loader->knows_indexes)
+            meter_note("left out the file's search indexes, if it has any; "
+                       "create them again, or %s",
+                       item->kind == RDB_AUX ? "use restore"
+                                             : "import from the server");
+        loader->knows_indexes = true;
     } else if (item->kind == RDB_SKIPPED && item->skipped.key != NULL) {
         skip(loader, item->skipped.key, item->skipped.what);
     } else if (item->kind == RDB_SKIPPED) {

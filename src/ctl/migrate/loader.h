@@ -31,6 +31,8 @@ struct loader {
     uint64_t expired;        /* keys, including empty ones */
     uint64_t other_problems; /* refused data that belongs to no key */
     bool has_lost_extras;    /* of a stream, and has said so */
+    /* Search indexes are copied by other means, or their loss was reported. */
+    bool knows_indexes;
 
     struct rdb_key key;
     bool is_ignored;

@@ -232,12 +232,30 @@ has_word(const struct bytes *args, uint32_t count, const char *word)
     return false;
 }
 
+/* index_copy.h copies the result. Redis replicates some commands under other
+ * names, such as FT._CREATEIFNX. */
+static bool
+changes_index(struct bytes name)
+{
+    static const char *const starts[] = {"ft.create", "ft._create",
+                                         "ft.drop",   "ft._drop",
+                                         "ft.alter",  "ft._alter"};
+
+    for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
+        size_t size = min_u64(strlen(starts[i]), name.size);
+
+        if (bytes_is_nocase(bytes_of(name.data, size), starts[i])) return true;
+    }
+    return false;
+}
+
 static uint32_t
 traits_of(const struct bytes *args, uint32_t count)
 {
     size_t i;
 
     if (bytes_is_nocase(args[0], "set")) return traits_of_set(args, count);
+    if (changes_index(args[0])) return IGNORED;
     if (bytes_is_nocase(args[0], "hsetex") &&
         (has_word(args, count, "keepttl") || has_word(args, count, "fxx")))
         return SETS_FIELD_EXPIRY | READS_FIELD;

@@ -79,5 +79,6 @@ enum {
 
 /* The AUX field that marks a backup of Kula; see ctl/backup/backup.h. */
 #define RDB_AUX_BACKUP "kula-backup"
+#define RDB_AUX_INDEX "kula-index" /* of such a backup */
 
 #endif

@@ -234,3 +234,13 @@ rdb_read_payload(struct rdb_input *input, struct rdb_key key,
     return rdb_input_require(input, rdb_input_is_at_end(input),
                              "end of payload");
 }
+
+bool
+rdb_item_has_indexes(const struct rdb_item *item)
+{
+    if (item->kind == RDB_AUX)
+        return bytes_equal(item->element.name, BYTES_LIT(RDB_AUX_INDEX));
+    return item->kind == RDB_SKIPPED && item->skipped.key == NULL &&
+           (strstr(item->skipped.what, "ft_index0") != NULL ||
+            strstr(item->skipped.what, "Vk-Search") != NULL);
+}

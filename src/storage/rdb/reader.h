@@ -18,6 +18,9 @@ bool rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context);
 bool rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit,
                          void *context);
 
+/* Return true for the search indexes of Redis, Valkey or a backup of Kula. */
+bool rdb_item_has_indexes(const struct rdb_item *item);
+
 /* Start reading a payload, without its footer. Return false if the version or
  * checksum is wrong. */
 bool rdb_open_payload(struct rdb_input *input, struct bytes payload);

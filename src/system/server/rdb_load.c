@@ -418,7 +418,7 @@ struct loading {
     struct rdb_file file;
     int64_t wall_ms;
     struct rdb_key key;
-    bool is_ignored;
+    bool is_ignored, has_lost_indexes;
     struct collection_view view;
     struct rdb_builder builder;
     struct collection_edit edit;
@@ -559,6 +559,12 @@ load_item(void *context, const struct rdb_item *item)
 
     if (item->kind == RDB_KEY) {
         begin_key(loading, &item->key);
+    } else if (rdb_item_has_indexes(item)) {
+        if (!loading->has_lost_indexes)
+            log_line(LOG_LEVEL_WARNING,
+                     "Skipped the file's search indexes, if it has any; create "
+                     "them again with FT.CREATE");
+        loading->has_lost_indexes = true;
     } else if (item->kind == RDB_SKIPPED) {
         if (item->skipped.key != NULL)
             skip(loading, item->skipped.key, item->skipped.what);

@@ -11,6 +11,7 @@
 #include "node/services/service/control.h"
 #include "redis/command/acl/check.h"
 #include "redis/command/prefix.h"
+#include "redis/command/search/definitions.h"
 #include "redis/command/server/save.h"
 #include "storage/log/room.h"
 #include "storage/store/eviction/policy.h"
@@ -96,7 +97,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     if (sets != NULL &&
         (placement == NULL || placement->phase == PLACEMENT_STABLE))
         add(sets, slots);
-    reply_map(call->reply, 8);
+    reply_map(call->reply, 9);
     reply_bulk_str(call->reply, "slots");
     reply_bulk(call->reply, bytes_of(slots, sizeof(slots)));
     control_put_int(call->reply, "layout",
@@ -107,6 +108,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     control_put_int(call->reply, "in_ring", sets != NULL);
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
     control_put_int(call->reply, "has_rules", true);
+    control_put_int(call->reply, "has_indexes", true);
     control_put_int(call->reply, "time_ms", (uint64_t)call->env->wall_ms);
 }
 
@@ -436,6 +438,26 @@ run_rules(struct cmd_call *call, struct backup *backup)
     buf_deinit(&line);
 }
 
+/* While search is off, the ring keeps its definitions, and so does a backup. */
+static void
+run_indexes(struct cmd_call *call, struct backup *backup)
+{
+    size_t count;
+    struct catalog_record **records =
+        definitions_list(call->env->shared, &count);
+    struct buf words = {0};
+
+    (void)backup;
+    reply_array(call->reply, (int64_t)count);
+    for (size_t i = 0; i < count; i++) {
+        words.used = 0;
+        definitions_describe(records[i], &words);
+        reply_bulk(call->reply, buf_bytes(&words));
+    }
+    buf_deinit(&words);
+    definitions_release(records, count);
+}
+
 static void
 run_end(struct cmd_call *call, struct backup *backup)
 {
@@ -451,9 +473,11 @@ static const struct subcommand {
     uint32_t arg_count;
     void (*run)(struct cmd_call *call, struct backup *backup);
 } subcommands[] = {
-    {"begin", 2, run_begin}, {"drain", 2, run_drain},   {"pause", 2, run_pause},
-    {"cut", 2, run_cut},     {"resume", 2, run_resume}, {"files", 2, run_files},
-    {"read", 4, run_read},   {"users", 2, run_users},   {"rules", 2, run_rules},
+    {"begin", 2, run_begin},   {"drain", 2, run_drain},
+    {"pause", 2, run_pause},   {"cut", 2, run_cut},
+    {"resume", 2, run_resume}, {"files", 2, run_files},
+    {"read", 4, run_read},     {"users", 2, run_users},
+    {"rules", 2, run_rules},   {"indexes", 2, run_indexes},
     {"end", 2, run_end},
 };
 

@@ -11,6 +11,7 @@
  *     READ id offset  a part of one
  *     USERS           name and rules of each user that has been defined
  *     RULES           the eviction rules, as lines for ctl/backup/backup.h
+ *     INDEXES         the search indexes, likewise
  *     END             remove the snapshot
  *
  * The first five reply with a map. Its `slots` is a bitmap of the slots that

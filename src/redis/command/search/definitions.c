@@ -6,6 +6,7 @@
  */
 #include "redis/command/search/definitions.h"
 
+#include "bus/wire.h"
 #include "redis/command/acl/permit.h"
 
 #include <stdlib.h>
@@ -33,6 +34,20 @@ definitions_release(struct catalog_record **records, size_t count)
     for (size_t i = 0; i < count; i++)
         catalog_release(records[i]);
     mem_free(records);
+}
+
+void
+definitions_describe(const struct catalog_record *record, struct buf *out)
+{
+    struct wire_reader reader = wire_reader(definitions_encoding(record));
+
+    wire_put_bytes(out, record->name);
+    if (definitions_is_temporary(record)) {
+        wire_put_bytes(out, BYTES_LIT("TEMPORARY"));
+        wire_put_bytes(out, BYTES_LIT("1")); /* the seconds mean nothing */
+    }
+    while (reader.at < reader.end && !reader.is_bad)
+        wire_put_bytes(out, wire_take(&reader, wire_u16(&reader)));
 }
 
 bool

@@ -42,6 +42,8 @@ struct catalog_record *definitions_find(const struct cmd_shared *shared,
 struct catalog_record **definitions_list(const struct cmd_shared *shared,
                                          size_t *count);
 void definitions_release(struct catalog_record **records, size_t count);
+/* Append the arguments of its FT.CREATE, each as bytes of bus/wire.h. */
+void definitions_describe(const struct catalog_record *record, struct buf *out);
 /* The rest of FT.CREATE, after its schema is parsed: check the user, the name
  * and the limits, and reply once every reachable node knows. */
 void definitions_create(struct cmd_call *call, struct bytes name,

@@ -1,0 +1,29 @@
+/*
+ * index_copy.h - give the ring the search indexes of a running server.
+ *
+ * A snapshot has them only in a module's private format, so they are read with
+ * FT._LIST and FT.INFO: before the keys, to report refusals early, and again
+ * after them.
+ */
+#ifndef CTL_MIGRATE_INDEX_COPY_H
+#define CTL_MIGRATE_INDEX_COPY_H
+
+#include "ctl/migrate/pipeline.h"
+
+/* Zero it and set the first two fields. */
+struct index_copy {
+    struct pipeline *from;
+    struct pipeline *to; /* NULL: a dry run, which does nothing */
+    uint64_t problems;   /* indexes that the last call could not copy */
+    /* What the source had then: bytes words | u8 enum index_creation. */
+    struct buf seen;
+    bool is_unlisted; /* the source has refused FT._LIST */
+};
+
+/* Create the source's indexes, and drop those of an earlier call that it no
+ * longer has. The ring's own indexes stay, even under the same name. Return
+ * false after setting the failure. */
+bool index_copy_run(struct index_copy *copy);
+void index_copy_deinit(struct index_copy *copy);
+
+#endif

@@ -183,6 +183,8 @@ run_seed(struct plain *tally, uint64_t seed, struct idioms_config options,
     uint64_t blocks = mem_live_count();
 
     config.nodes = world.config.nodes = seed % 2 == 0 ? 3 : 5;
+    /* By chance alone, a dozen seeds often omit an idiom. */
+    world.config.sure = (enum idiom)(seed / 2 % IDIOMS);
     config.workers = 1 + roll(&world, 2);
     config.cut_one_in = 4 * roll(&world, 2);
     ring.is_strict = roll(&world, 4) == 0;

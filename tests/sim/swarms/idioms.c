@@ -463,8 +463,8 @@ idioms_new(struct sim *sim, const struct idioms_config *config,
         struct connection *client = &all->clients[i];
 
         connection_init(client, all);
-        client->is_shared = i == 0 || roll(all, 4) == 0;
-        client->idiom = roll(all, IDIOMS);
+        client->is_shared = i == 0 || (i > 1 && roll(all, 4) == 0);
+        client->idiom = i == 1 ? config->sure : roll(all, IDIOMS);
         for (uint32_t left = 1 + roll(all, TASKS_MAX / CLIENTS); left > 0;
              left--) {
             struct task *task = &all->tasks[all->task_count++];

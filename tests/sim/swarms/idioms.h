@@ -35,6 +35,7 @@ struct idioms_config {
     uint32_t nodes;
     uint32_t victim; /* the node that has no clients */
     enum idiom only; /* IDIOMS: all */
+    enum idiom sure; /* a private connection always has it */
     bool locks_keys; /* transactions of another client use the tasks' keys */
     bool spills;     /* values move to disk before their use */
     bool is_noisy;

@@ -10,10 +10,13 @@
 #include "storage/store/state.h"
 
 struct index_hook {
-    /* The entry has this new object or expiry, or is about to be removed. */
+    /* The entry has this new object or expiry, or is about to be removed. A
+     * removed entry may be a flushed one, whose key has been written again. */
     void (*changed)(struct store *store, uint32_t slot, uint64_t hash,
                     const struct object *object, bool is_removed);
-    void (*flushed)(struct store *store, uint32_t slot); /* database 0 */
+    /* Return the memory that removing the entry would free. */
+    uint64_t (*row_bytes)(struct store *store, uint32_t slot, uint64_t hash,
+                          const struct object *object);
     void (*free)(struct store *store);
 };
 

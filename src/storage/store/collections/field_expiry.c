@@ -1,6 +1,7 @@
 #include "storage/store/collections/field_expiry.h"
 
 #include "storage/store/collections/collection_view.h"
+#include "storage/store/index_hook.h"
 #include "storage/store/lookup.h"
 #include "storage/store/observer.h"
 #include "storage/store/replicate.h"
@@ -106,6 +107,11 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
     store_count_expired_fields(store, freed);
     *allowance -= (uint32_t)freed;
     collection_view_refresh(object, hash);
+    if (freed > 0 && index_hook_is_on(store)) {
+        struct store_key key = lookup_key_of(store, slot, object);
+
+        index_hook_changed(store, &key, object);
+    }
     if (hash->index.count == 0) store->needs_tidying[slot] = true;
     /* the last field goes with the key */
     due_ms = hash->elements.count > 1 ? hash_next_expiry_ms(hash, 0) : 0;

@@ -11,6 +11,7 @@
 #include "storage/store/eviction/heat.h"
 #include "storage/store/eviction/policy.h"
 #include "storage/store/horizon.h"
+#include "storage/store/index_hook.h"
 #include "storage/store/lookup.h"
 #include "storage/store/observer.h"
 #include "storage/store/order.h"
@@ -98,18 +99,21 @@ evict(struct store *store, struct found *found, struct search *search)
     uint64_t hash = lookup_object_hash(store, object);
     uint32_t slot = slot_index(store, found->slot);
     bool has_copies = store->hooks.may_evict != NULL;
+    uint64_t bytes = object_total_bytes(object);
 
+    /* With the value on disk, a key's rows are nearly all that it frees. */
+    if (index_hook_is_on(store))
+        bytes += store->index_hook->row_bytes(store, slot, hash, object);
     listener_lost(store, LOSS_EVICTED, slot, object);
     order_note_dropped(store, slot, hash, DROP_EVICTED);
-    search->bytes += object_total_bytes(object);
+    search->bytes += bytes;
     search->disk_bytes +=
         codec_logged_bytes(object) + object_external_bytes(object);
     search->passed = 0;
     if (has_copies && !search->is_requested) {
-        atomic_fetch_add_explicit(&store->evictor.pressure_bytes,
-                                  object_total_bytes(object),
+        atomic_fetch_add_explicit(&store->evictor.pressure_bytes, bytes,
                                   memory_order_relaxed);
-        store->evictor.ahead_bytes += object_total_bytes(object);
+        store->evictor.ahead_bytes += bytes;
     }
     if (has_copies)
         (void)horizon_raise_evicted(store, slot, object_newest(object));

@@ -1,0 +1,225 @@
+/*
+ * Define a store's indexes, and mark the rows of the keys that change.
+ */
+#include "storage/index/indexes.h"
+
+#include "base/memory.h"
+#include "storage/index/index_state.h"
+
+enum { PAUSE_TICKS_MAX = 512 };
+
+/* ---- the hooks ---- */
+
+/* The walk of follow.c will add the row, once there is memory. */
+static void
+mark_whole(struct index *index, uint32_t slot, uint64_t hash)
+{
+    index->whole_count += !index_has_slot(&index->whole, slot);
+    index->whole.words[slot / 64] |= UINT64_C(1) << slot % 64;
+    if (slot == index->walk_slot)
+        index->walk_hash = min_u64(index->walk_hash, hash);
+    index->lacks_memory = index->is_resting = true;
+}
+
+static void
+note_change(struct index *index, uint32_t slot, uint64_t hash, bool is_document)
+{
+    struct row_table *table = &index->table;
+    struct row *row;
+
+    lock_take(&table->lock);
+    row = row_table_find(table, slot, hash);
+    if (row != NULL) {
+        row_table_mark(table, row, is_document ? ROW_DUE : ROW_GONE);
+    } else if (is_document && !row_table_add(table, slot, hash)) {
+        mark_whole(index, slot, hash);
+    }
+    lock_drop(&table->lock);
+    if (row != NULL || is_document) index_wake(index);
+}
+
+static void
+changed(struct store *store, uint32_t slot, uint64_t hash,
+        const struct object *object, bool is_removed)
+{
+    if (object_db(object) != 0) return;
+    for (struct index *at = indexes_of(store)->first; at; at = at->next)
+        if (schema_covers(at->schema, object_key(object)))
+            note_change(at, slot, hash,
+                        !is_removed &&
+                            key_reader_is_document(at->schema, object));
+}
+
+static uint64_t
+row_bytes(struct store *store, uint32_t slot, uint64_t hash,
+          const struct object *object)
+{
+    uint64_t bytes = 0;
+
+    for (struct index *at = indexes_of(store)->first; at; at = at->next) {
+        const struct row *row;
+
+        if (!key_reader_is_document(at->schema, object)) continue;
+        lock_take(&at->table.lock);
+        row = row_table_find(&at->table, slot, hash);
+        if (row != NULL) bytes += row_table_charge(&at->table, row);
+        lock_drop(&at->table.lock);
+    }
+    return bytes;
+}
+
+static void
+free_all(struct store *store)
+{
+    struct indexes *all = indexes_of(store);
+
+    indexes_define(store, NULL, 0);
+    while (all->dropped != NULL) {
+        struct index *next = all->dropped->next_dropped;
+        uint32_t budget = UINT32_MAX;
+
+        if (follow_free_index(all->dropped, &budget)) all->dropped = next;
+    }
+    follow_free_buffers(all);
+    store->index_hook = NULL;
+    mem_free(all);
+}
+
+/* ---- definitions ---- */
+
+static void
+add_index(struct indexes *all, struct bytes encoding)
+{
+    struct schema *schema = schema_decode(encoding);
+    struct store *store = all->store;
+    struct index *index;
+
+    if (schema == NULL) return;
+    index = mem_must_zero(sizeof(*index));
+    index->schema = schema;
+    index->all = all;
+    row_table_init(&index->table, store, schema);
+    index->reader.store = store;
+    index->reader.schema = schema;
+    index->reader.visit = follow_visit;
+    index->reader.context = index;
+    for (uint32_t slot = 0; slot < store->slot_count; slot++)
+        index->whole.words[slot / 64] |= UINT64_C(1) << slot % 64;
+    index->whole_count = store->slot_count;
+    index->next = all->first;
+    /* The walk may begin at once, and must not pass a write without hooks. */
+    store->has_indexes = true;
+    all->first = index;
+    index_wake(index);
+}
+
+static bool
+is_listed(struct bytes encoding, const struct bytes *encodings, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (bytes_equal(encodings[i], encoding)) return true;
+    return false;
+}
+
+void
+indexes_define(struct store *store, const struct bytes *encodings,
+               uint32_t count)
+{
+    struct indexes *all = indexes_of(store);
+    struct index *index;
+
+    if (all == NULL) {
+        if (count == 0) return;
+        all = mem_must_zero(sizeof(*all));
+        all->hook = (struct index_hook){changed, row_bytes, free_all};
+        all->store = store;
+        store->index_hook = &all->hook;
+    }
+    lock_take(&all->lock);
+    for (struct index *_Atomic *link = &all->first; (index = *link) != NULL;) {
+        if (is_listed(index->schema->encoding, encodings, count)) {
+            link = &index->next;
+            continue;
+        }
+        *link = index->next;
+        index->is_dropped = true;
+        index->next_dropped = all->dropped;
+        all->dropped = index;
+        all->has_work = true;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        if (indexes_find(all, encodings[i]) == NULL)
+            add_index(all, encodings[i]);
+    store->has_indexes = all->first != NULL;
+    lock_drop(&all->lock);
+}
+
+/* ---- upkeep ---- */
+
+static void
+tick_index(struct index *index)
+{
+    index->is_resting = false;
+    if (index->table.counts[ROW_TAKEN] == 0) {
+        index->pause_ticks = index->waited_ticks = 0;
+    } else if (index->waited_ticks++ >= index->pause_ticks) {
+        index->waited_ticks = 0;
+        index->pause_ticks =
+            (uint32_t)min_u64(2 * index->pause_ticks + 1, PAUSE_TICKS_MAX);
+        index->must_retry = true;
+    }
+    if (index->must_retry || index->whole_count > 0) index_wake(index);
+}
+
+void
+indexes_tick(struct store *store)
+{
+    struct indexes *all = indexes_of(store);
+
+    if (all == NULL) return;
+    lock_take(&all->lock);
+    for (struct index *index = all->first; index; index = index->next) {
+        lock_take(&index->table.lock);
+        tick_index(index);
+        lock_drop(&index->table.lock);
+    }
+    if (all->dropped != NULL) all->has_work = true;
+    lock_drop(&all->lock);
+}
+
+static void
+add_stats(struct index_stats *stats, const struct index *index)
+{
+    const uint64_t *counts = index->table.counts;
+
+    stats->indexes++;
+    stats->rows += row_table_count(&index->table) - counts[ROW_GONE];
+    stats->bytes += index->table.bytes;
+    stats->pending_keys +=
+        counts[ROW_GONE] + counts[ROW_DUE] + counts[ROW_TAKEN];
+    if (index->lacks_memory) {
+        stats->unindexed_slots += index->whole_count;
+    } else {
+        stats->pending_slots += max_u64(index->whole_count, index->backlog > 0);
+    }
+}
+
+struct index_stats
+indexes_stats(const struct store *store, struct bytes encoding)
+{
+    struct indexes *all = indexes_of(store);
+    struct index_stats stats = {0};
+
+    if (all == NULL) return stats;
+    lock_take(&all->lock);
+    for (struct index *index = all->first; index; index = index->next) {
+        if (encoding.size > 0 &&
+            !bytes_equal(index->schema->encoding, encoding))
+            continue;
+        lock_take(&index->table.lock);
+        add_stats(&stats, index);
+        lock_drop(&index->table.lock);
+    }
+    lock_drop(&all->lock);
+    return stats;
+}

@@ -79,7 +79,9 @@ quorum_allows_lease(const struct coord *coord, const struct cmd_call *call)
 
     if (view->lease_ms == 0 || op_is_watching(call) || op_needs_round(call) ||
         ((call->spec->flags & CMD_INTERNAL) &&
-         call->spec->route != CMD_ROUTE_BATCH))
+         call->spec->route != CMD_ROUTE_BATCH &&
+         call->spec->route != CMD_ROUTE_PEER_READ &&
+         call->spec->route != CMD_ROUTE_PEER_SEARCH))
         return false;
     if (UNLIKELY((own->r | own->mode | own->scope) != 0 ||
                  coord->env->shared->prefixes != NULL ||

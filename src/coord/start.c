@@ -15,6 +15,8 @@
 #include "coord/scatter/keyspace.h"
 #include "coord/scatter/wait_replicas.h"
 #include "coord/scatter/wait_synced.h"
+#include "coord/search/search.h"
+#include "coord/search/serve.h"
 #include "coord/txn/cross.h"
 #include "coord/txn/finishing.h"
 #include "coord/txn/participant.h"
@@ -45,6 +47,11 @@ static struct outcome
 start_keyless(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
+    /* A search pauses, so it needs an op on a single node too. */
+    if (call->spec->route == CMD_ROUTE_SEARCH)
+        return search_run(coord, routing, call);
+    if (call->spec->route == CMD_ROUTE_PEER_SEARCH)
+        return search_serve(coord, routing, call);
     if (coord_is_alone(coord) && routing->asker.parent != NULL)
         return transaction_run_local(coord, routing, call);
     if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)

@@ -10,8 +10,11 @@
 #include "coord/one_set/turn.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/scatter/leadership.h"
 #include "coord/scatter/wait_replicas.h"
 #include "coord/scatter/wait_synced.h"
+#include "coord/search/search.h"
+#include "coord/search/serve.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/txn/cross.h"
@@ -45,9 +48,16 @@ time_out(struct coord *coord, int64_t now_ms)
         if (op->step == STEP_DONE) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {
             due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
+        } else if (op->step == STEP_SEARCH && due_ms <= now_ms) {
+            op_extend_now(coord, op, 0); /* it makes progress */
+            due_ms = op->asker.deadline_ms;
         } else if (due_ms <= now_ms && coord_has_bus(coord) &&
                    set_turn_extends(coord, op)) {
             due_ms = op->asker.deadline_ms;
+        } else if (due_ms <= now_ms && op->step == STEP_IN_SET &&
+                   op->proof != NULL) {
+            due_ms = now_ms + RETRY_MS; /* in case it must wait again */
+            dispatch(coord, leadership_time_out(op));
         } else if (due_ms <= now_ms) {
             dispatch(coord, outcome_of(op, OUTCOME_FAILED));
             continue;
@@ -81,9 +91,11 @@ fire(struct coord *coord, struct op *op)
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     case STEP_PARTS:
         if (op->cross != NULL) return cross_timer(coord, op);
+        if (op->search != NULL) return search_timer(coord, op);
         if (op_has(op, OP_FINISHES)) return outcome_of(op, OUTCOME_SCATTER);
         break;
     case STEP_FORWARDED: return direct_read_timer(coord, op);
+    case STEP_SEARCH: search_serve_wake(coord); break;
     case STEP_FREE:
     case STEP_DONE:
     case STEP_IN_SET:

@@ -8,7 +8,7 @@
  *              backpressure; or MAY_STOP, while its cause shows progress
  *     from     the steps in which the wait can begin; see op.h
  *
- * The last five are steps themselves, which only an event ends. The names
+ * The last six are steps themselves, which only an event ends. The names
  * appear in INFO, and the texts in errors.
  */
 #ifndef COORD_WAIT_REASON_H
@@ -64,7 +64,9 @@
     X(PARTS,       "parts",       0,    RUNS,     ROUTING,                     \
       "the parts of the command")                                              \
     X(CATCH_UP,    "catch_up",    0,    RUNS,     ROUTING,                     \
-      "replicas or logs to catch up")
+      "replicas or logs to catch up")                                          \
+    X(SCAN,        "scan",        0,    MAY_STOP, ROUTING,                     \
+      "the scan of an index")
 /* clang-format on */
 
 enum wait_reason {

@@ -13,6 +13,7 @@
 #include "coord/forward.h"
 #include "coord/op.h"
 #include "coord/route.h"
+#include "coord/scatter/leadership.h"
 #include "coord/scatter/leased_keyspace.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/primary_slots.h"
@@ -327,6 +328,7 @@ serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
     struct found_keys found = {.pick = (uint64_t)coord_wall(coord),
                                .most = reply->most};
     size_t start = reply->out.used;
+    struct outcome outcome;
     uint32_t slots;
 
     if (spec == NULL || spec->route != CMD_ROUTE_PEER_READ ||
@@ -335,6 +337,7 @@ serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
         return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
     }
+    if (!leadership_prove(coord, routing, call, &outcome)) return outcome;
     if (at > 0) found.assigned = call->args[at - 1];
     if (spec->merge == CMD_MERGE_SUM) {
         struct slot_bitmap assigned;
@@ -399,6 +402,7 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
     uint64_t count = wire_u64(&head), next;
     uint32_t switches = store_switches(coord->store);
     size_t start = reply->out.used;
+    struct outcome outcome;
 
     found.assigned = wire_rest(&head);
     if (head.is_bad || found.assigned.size != sizeof(skipped))
@@ -406,6 +410,8 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
                               "ERR malformed request from another node");
     if (!scan_parse_options(call, 2, &few.options))
         return execute_finish(coord, routing, call, start);
+    if (span.cursor == 0 && !leadership_prove(coord, routing, call, &outcome))
+        return outcome;
     (void)read_assignment(coord, &found, &assigned);
     for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
         atomic_init(&skipped[i], ~assigned.words[i]);
@@ -454,13 +460,16 @@ keyspace_read(struct coord *coord, struct routing *routing,
 {
     const struct op *parent = routing->asker.parent;
     size_t start = call->reply->out.used;
+    struct outcome outcome;
     struct parts *parts;
 
     /* A transaction acts on the result, so it asks the primaries. */
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
         !store_is_reclaiming(coord->store) && !cluster_is_client(call) &&
         !cmd_keys_are_moving(coord->env->shared))
-        return execute_local(coord, routing, call);
+        return leadership_prove(coord, routing, call, &outcome)
+                   ? execute_local(coord, routing, call)
+                   : outcome;
     /* KEYS takes long, and writes wait for the holder of a lease. */
     if (is_first_attempt(routing) && call->spec->merge != CMD_MERGE_CONCAT &&
         leased_keyspace_run(coord, call))
@@ -583,6 +592,9 @@ scan_here(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct outcome outcome;
 
+    if (cmd_arg_is(call, 1, "0") &&
+        !leadership_prove(coord, routing, call, &outcome))
+        return outcome;
     call->scan_skipped = cluster_foreign_slots(call);
     outcome = execute_local(coord, routing, call);
     call->scan_skipped = NULL; /* a session reuses its call */

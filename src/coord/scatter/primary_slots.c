@@ -56,6 +56,13 @@ primary_slots_own(struct coord *coord)
     return own != NULL ? own : &none;
 }
 
+bool
+primary_slots_are_current(const struct coord *coord)
+{
+    return coord->primaries_changes ==
+           sets_status(coord->ordered.sets)->changes;
+}
+
 uint32_t
 primary_slots_write(const struct primary_slots *primary, struct store_span span,
                     uint8_t out[SLOT_COUNT / 8])

@@ -20,6 +20,8 @@ struct primary_slots {
 const struct primary_slots *primary_slots_all(struct coord *coord,
                                               uint32_t *count);
 const struct primary_slots *primary_slots_own(struct coord *coord);
+/* Return false if a primary has changed since the worker's last call. */
+bool primary_slots_are_current(const struct coord *coord);
 /* Write those of the slots that the span covers, with slot n as bit n % 8 of
  * byte n / 8. Return their number. */
 uint32_t primary_slots_write(const struct primary_slots *primary,

@@ -81,6 +81,27 @@ finishing_is_awaited(const struct coord *coord, const struct op *op)
     return is_awaited;
 }
 
+bool
+finishing_has_older(const struct coord *coord, int64_t then_ms)
+{
+    struct sets *sets = coord->ordered.sets;
+    const struct local_set *local;
+    bool has_older = false;
+
+    if (sets->ledgers.prepares == 0) return false;
+    waiting_lock(coord);
+    for (uint32_t at = 0; !has_older && (local = sets_next_local(sets, &at));) {
+        const struct ledger_record *record = NULL;
+
+        if (rset_held_tenure(local->log) == 0) continue;
+        while (!has_older && (record = ledger_next(&local->ledger, record)))
+            has_older = record->note.kind == LEDGER_PREPARE &&
+                        record->since_ms <= then_ms;
+    }
+    sets_leave(sets);
+    return has_older;
+}
+
 uint32_t
 finishing_first_slot(const struct coord *coord, const struct op *op,
                      uint32_t slot, uint32_t end)

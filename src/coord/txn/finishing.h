@@ -25,6 +25,9 @@ bool finishing_is_complete(const struct parts *round);
 /* Return true if this node has a prepare that may have been acknowledged before
  * the present command arrived, and whose FINISH is not overdue. */
 bool finishing_is_awaited(const struct coord *coord, const struct op *op);
+/* Return true if a set that this node leads has a prepare of any kind that it
+ * had at `then_ms` already, however overdue it is. */
+bool finishing_has_older(const struct coord *coord, int64_t then_ms);
 /* Return the first slot of a range that such a prepare may write, or `end`. */
 uint32_t finishing_first_slot(const struct coord *coord, const struct op *op,
                               uint32_t slot, uint32_t end);

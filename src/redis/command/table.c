@@ -63,6 +63,7 @@ static const struct cmd_spec *const families[] = {
     cmd_json_write_table,
     cmd_bloom_table,
     cmd_search_names_table,
+    cmd_search_table,
     cmd_attempt_table,
     cmd_batch_table,
     cmd_expire_table,

@@ -1,0 +1,94 @@
+/*
+ * format.h - what the node of a searching client and a primary send each other.
+ *
+ *     KULA.SEARCH head index keys query [option ...]
+ *
+ *     head    u64 hash of the schema | u32 wanted | u8 1 to read the results |
+ *             bitmap of slots
+ *     keys    bytes name ...; empty for all keys
+ *     reply   '#' | u64 total | u64 malformed | hit ..., the best one first
+ *     hit     bytes key | bytes sort value | bytes content | bytes distance
+ *
+ * A distance is that of KNN, as match_sort_number() gives it, or empty. A reply
+ * may also be an error, SEARCH_STALE or PARTS_UNANSWERED.
+ *
+ * A hash of 0 asks only for the proof of leadership, and its reply is '#'.
+ *
+ *     KULA.SEARCH_CANCEL request
+ *
+ * names an earlier request on the same link, by its id in eight bytes.
+ */
+#ifndef COORD_SEARCH_FORMAT_H
+#define COORD_SEARCH_FORMAT_H
+
+#include "bus/wire.h"
+
+enum {
+    SEARCH_ARG_HEAD = 1,
+    SEARCH_ARG_NAME,
+    SEARCH_ARG_KEYS,
+    SEARCH_ARG_QUERY
+};
+enum { SEARCH_TAG = '#' };
+
+/* The primary has another definition of that name, or none. */
+#define SEARCH_STALE BYTES_LIT("+STALE\r\n")
+#define SEARCH_TOO_LARGE                                                       \
+    "ERR the search's results do not fit into memory; lower its LIMIT or k"
+
+struct search_head {
+    uint64_t schema_hash;
+    uint32_t wanted;
+    bool reads;
+    struct bytes bitmap;
+};
+
+struct search_hit {
+    struct bytes key, sort, content, distance;
+};
+
+static inline void
+search_put_head(struct buf *out, const struct search_head *head)
+{
+    wire_put_u64(out, head->schema_hash);
+    wire_put_u32(out, head->wanted);
+    wire_put_u8(out, head->reads);
+    wire_put_raw(out, head->bitmap);
+}
+
+/* The bitmap is empty if the head is malformed. */
+static inline struct search_head
+search_read_head(struct bytes bytes)
+{
+    struct wire_reader reader = wire_reader(bytes);
+    struct search_head head = {.schema_hash = wire_u64(&reader)};
+
+    head.wanted = wire_u32(&reader);
+    head.reads = wire_u8(&reader) != 0;
+    head.bitmap = wire_rest(&reader);
+    if (reader.is_bad) head.bitmap.size = 0;
+    return head;
+}
+
+static inline void
+search_put_hit(struct buf *out, const struct search_hit *hit)
+{
+    wire_put_bytes(out, hit->key);
+    wire_put_bytes(out, hit->sort);
+    wire_put_bytes(out, hit->content);
+    wire_put_bytes(out, hit->distance);
+}
+
+/* Return false at the end, and if the hit is malformed. */
+static inline bool
+search_read_hit(struct wire_reader *reader, struct search_hit *hit)
+{
+    if (reader->is_bad || wire_is_done(reader)) return false;
+    hit->key = wire_bytes(reader);
+    hit->sort = wire_bytes(reader);
+    hit->content = wire_bytes(reader);
+    hit->distance = wire_bytes(reader);
+    return !reader->is_bad;
+}
+
+#endif

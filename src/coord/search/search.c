@@ -1,0 +1,492 @@
+/*
+ * search.c - send a search to all primaries, and repeat it until it is whole.
+ */
+#include "coord/search/search.h"
+
+#include "cluster/replication/host/sets.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/one_set/waiting.h"
+#include "coord/queue/client_order.h"
+#include "coord/scatter/primary_slots.h"
+#include "coord/search/page.h"
+#include "redis/command/search/definitions.h"
+#include "redis/command/search/search_reply.h"
+#include "redis/resp/quorum_error.h"
+#include "storage/store/moving.h"
+
+enum {
+    AT_ONCE_MAX =
+        10, /* documents that each primary sends without being asked */
+    SPARE_MIN = 16,
+    WATCH_MS = 20,     /* between looks for the client */
+    FAILURES_MAX = 8,  /* of rounds that take longer than the timeout */
+    UNLINKS_MAX = 128, /* of DD, in one round */
+};
+
+#define TIMED_OUT "ERR Timeout limit was reached"
+
+static bool
+is_info(const struct op *op)
+{
+    return strcmp(op->spec->name, "ft.info") == 0;
+}
+
+static bool
+is_ft_search(const struct op *op)
+{
+    return !op->is_write && !is_info(op);
+}
+
+/* Write the words from the query on, and return their number. FT.INFO counts
+ * the documents, and DD lists a batch of them. */
+static uint32_t
+query_args(const struct op *op, const struct cmd_call *call,
+           const struct bytes **args)
+{
+    static const struct bytes all[][5] = {
+        {{"*", 1}, {"NOCONTENT", 9}, {"LIMIT", 5}, {"0", 1}, {"0", 1}},
+        {{"*", 1}, {"NOCONTENT", 9}, {"LIMIT", 5}, {"0", 1}, {"10000", 5}}};
+
+    *args = is_ft_search(op) ? call->args + 2 : all[op->is_write];
+    return is_ft_search(op) ? call->arg_count - 2 : ARRAY_LEN(all[0]);
+}
+
+/* ---- giving up ---- */
+
+/* Return the time that TIMEOUT leaves. */
+static int64_t
+time_left_ms(const struct coord *coord, const struct search *search)
+{
+    if (search->query == NULL || search->query->timeout_ms == 0)
+        return INT64_MAX;
+    return search->query->timeout_ms - (coord_now(coord) - search->began_ms);
+}
+
+/* Return an outcome if nobody wants the result. A write runs without its
+ * client. */
+static struct outcome
+check_wanted(struct coord *coord, struct op *op)
+{
+    if (!op->is_write && !search_has_asker(op))
+        return op_error(coord, op, "ERR the client has left");
+    return time_left_ms(coord, op->search) < 0 ? op_error(coord, op, TIMED_OUT)
+                                               : outcome_none();
+}
+
+static void
+send_cancel(struct coord *coord, const struct op *part)
+{
+    char id[sizeof(part->id)];
+    const struct bytes args[] = {BYTES_LIT("kula.search_cancel"),
+                                 bytes_of(id, sizeof(id))};
+    struct client nobody = {.proto = 2};
+    struct cmd_call call = {.client = &nobody,
+                            .spec = cmd_find(args, ARRAY_LEN(args)),
+                            .args = args,
+                            .arg_count = ARRAY_LEN(args)};
+    uint32_t number = coord_link_of(part->asked)->number;
+    struct outcome outcome;
+
+    if (coord_link_to(coord, number) != part->asked) return;
+    bytes_put_little(id, part->id, sizeof(id));
+    outcome = forward_call(coord, op_for_node(coord, &call), &call, number);
+    if (outcome.op != NULL) op_set_timer(coord, outcome.op, 0); /* no memory */
+}
+
+static void
+watch(struct coord *coord, struct op *op)
+{
+    int64_t left_ms = time_left_ms(coord, op->search);
+
+    if (!op->is_write)
+        op_set_timer(coord, op,
+                     left_ms < WATCH_MS ? (uint32_t)left_ms + 1 : WATCH_MS);
+}
+
+/* A part without a parent ends at its next step. */
+struct outcome
+search_timer(struct coord *coord, struct op *op)
+{
+    struct outcome outcome = check_wanted(coord, op);
+
+    if (outcome.kind == OUTCOME_NONE) {
+        watch(coord, op);
+        return outcome;
+    }
+    for (struct op *part = op->newer; part != NULL; part = part->newer) {
+        if (part->asker.parent != op) continue;
+        part->asker.parent = NULL;
+        if (part->asked != NULL) send_cancel(coord, part);
+    }
+    return outcome;
+}
+
+/* The other parts of a failed round extend the op's deadline, so the failures
+ * are timed instead. */
+static bool
+fails_too_long(struct coord *coord, struct op *op)
+{
+    struct search *search = op->search;
+
+    if (search->failures++ == 0) search->failed_ms = coord_now(coord);
+    op_extend_now(coord, op, 0);
+    return search->failures > FAILURES_MAX &&
+           coord_now(coord) - search->failed_ms > coord->timeout_ms &&
+           (coord_is_alone(coord) || !waiting_is_disturbed(coord, op));
+}
+
+/* ---- definitions ---- */
+
+static struct outcome
+ask_peers(struct coord *coord, struct op *op, enum peer_topic topic,
+          struct bytes question)
+{
+    op_set_step(coord, op, STEP_SEARCH);
+    coord->search_effects->ask_peers(coord->effects.self, topic, question,
+                                     op->id);
+    return outcome_none();
+}
+
+/* Afterwards, this node and its peers know each other's definitions. */
+static struct outcome
+catch_up(struct coord *coord, struct op *op)
+{
+    char digest[sizeof(uint64_t)];
+
+    op->search->stage = SEARCH_IDLE;
+    op->search->has_caught_up = true;
+    bytes_put_little(digest, catalog_digest(coord->env->shared->catalog),
+                     sizeof(digest));
+    return ask_peers(coord, op, TOPIC_CATALOG_COMPARE,
+                     bytes_of(digest, sizeof(digest)));
+}
+
+static struct outcome
+drop_definition(struct coord *coord, struct op *op, const struct cmd_call *call)
+{
+    struct buf change = {0};
+    struct outcome outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
+
+    op->search->stage = SEARCH_DROPPING;
+    op_mark(op, OP_HAS_RUN);
+    if (definitions_drop(coord->env, call->args[1], &change))
+        outcome = ask_peers(coord, op, TOPIC_CATALOG_MERGE, buf_bytes(&change));
+    buf_deinit(&change);
+    return outcome;
+}
+
+static void
+reply_unknown(const struct op *op, const struct cmd_call *call)
+{
+    struct bytes name = call->args[1];
+
+    if (is_ft_search(op)) {
+        reply_errorf(call->reply, "%.*s: no such index",
+                     (int)min_u64(name.size, 200), name.data);
+    } else {
+        reply_error(call->reply, "Unknown index name");
+    }
+}
+
+/* Check the user, and parse the query. Return false after an error reply. */
+static bool
+prepare(struct op *op, struct cmd_call *call)
+{
+    struct search *search = op->search;
+    struct query_error error;
+    const struct bytes *args;
+    uint32_t count = query_args(op, call, &args);
+
+    if (search->schema == NULL) {
+        reply_error(call->reply, "ERR out of memory");
+        return false;
+    }
+    if (!definitions_permit(call, search->schema,
+                            op->is_write ? USER_WRITE : USER_READ))
+        return false;
+    search->query = query_parse(search->schema, args, count, &error);
+    if (search->query == NULL) reply_error(call->reply, error.text);
+    return search->query != NULL;
+}
+
+/* ---- rounds ---- */
+
+/* Return the primaries, or NULL while a slot has none that can be reached. */
+static const struct primary_slots *
+find_primaries(struct coord *coord, struct primary_slots *alone,
+               uint32_t *count)
+{
+    const struct primary_slots *all;
+
+    if (store_is_holding(coord->store)) return NULL;
+    if (coord_is_alone(coord)) {
+        alone->number = coord_self(coord);
+        memset(&alone->slots, 0xff, sizeof(alone->slots));
+        *count = 1;
+        return alone;
+    }
+    if (ring_view_map(coord->view) == NULL) return NULL;
+    all = primary_slots_all(coord, count);
+    for (uint32_t i = 0; i < *count; i++) {
+        if (all[i].number == RING_NOBODY ||
+            !coord_link_is_usable(coord, all[i].number))
+            return NULL;
+    }
+    return all;
+}
+
+/* Give each of the next candidates to the list of its primary. */
+static void
+divide_keys(const struct coord *coord, const struct search *search,
+            const struct primary_slots *primaries, struct buf *keys)
+{
+    const struct page_hit *next =
+        page_hits(&search->page.candidates) + search->page.used;
+
+    for (size_t i = 0, count = page_lacks(search); i < count; i++) {
+        uint32_t slot = store_key(coord->store, 0, next[i].hit.key).slot;
+        uint32_t at = 0;
+
+        while (!(primaries[at].slots.words[slot / 64] >> slot % 64 & 1))
+            at++;
+        wire_put_bytes(&keys[at], next[i].hit.key);
+    }
+}
+
+static void
+add_part(struct parts *parts, const struct op *op, const struct cmd_call *call,
+         const struct primary_slots *primary, struct bytes keys)
+{
+    const struct search *search = op->search;
+    struct part *part = parts_add(parts, primary->number);
+    uint8_t bitmap[SLOT_COUNT / 8];
+    struct search_head asked = {.schema_hash = search->schema_hash,
+                                .bitmap = bytes_of(bitmap, sizeof(bitmap))};
+    struct buf head = {0};
+    const struct bytes *args;
+    uint32_t count = query_args(op, call, &args);
+
+    (void)primary_slots_write(primary, (struct store_span){.end = SLOT_COUNT},
+                              bitmap);
+    if (search->stage == SEARCH_LISTING) {
+        asked.wanted = page_wanted(search);
+        asked.reads = search->reads;
+    } else if (search->stage == SEARCH_FETCHING) {
+        asked.wanted = (uint32_t)page_lacks(search);
+        asked.reads = true;
+    }
+    search_put_head(&head, &asked);
+    parts_put_args(part,
+                   (const struct bytes[]){BYTES_LIT("kula.search"),
+                                          buf_bytes(&head), call->args[1],
+                                          keys},
+                   SEARCH_ARG_QUERY);
+    parts_put_args(part, args, count);
+    buf_deinit(&head);
+}
+
+/* Documents come with the listing if few of them are in vain. They also do if
+ * nearest neighbours have changed before they could be fetched. */
+static void
+plan_listing(struct op *op, uint32_t primaries)
+{
+    struct search *search = op->search;
+    const struct query *query = search->query;
+    uint64_t listed = query->has_knn ? query->k : query->offset + query->count;
+    uint64_t spare = (uint64_t)(SPARE_MIN + query->count / 8)
+                     << min_u64(search->misses, 20);
+    bool are_few =
+        query->offset == 0 &&
+        (listed <= AT_ONCE_MAX || (primaries == 1 && listed <= query->count));
+
+    search->reads = !op->is_write && query->count > 0 &&
+                    (are_few || (query->has_knn && search->misses > 0));
+    search->spare =
+        search->reads ? 0 : (uint32_t)min_u64(spare, QUERY_RESULTS_MAX);
+}
+
+static struct outcome
+begin_round(struct coord *coord, struct op *op, const struct cmd_call *call,
+            enum search_stage stage)
+{
+    struct search *search = op->search;
+    struct outcome outcome = check_wanted(coord, op);
+    struct primary_slots alone;
+    uint32_t count = 0;
+    const struct primary_slots *all = find_primaries(coord, &alone, &count);
+    struct parts *parts;
+    struct buf *keys;
+
+    search->stage = SEARCH_IDLE;
+    if (outcome.kind != OUTCOME_NONE) return outcome;
+    if (all == NULL) return outcome_wait(op, WAIT_OWNERSHIP);
+    keys = mem_must_zero(count * sizeof(*keys));
+    if (stage == SEARCH_FETCHING) {
+        divide_keys(coord, search, all, keys);
+    } else {
+        search_clear_page(coord, search);
+        op->switches = store_switches(coord->store);
+    }
+    if (stage == SEARCH_LISTING) plan_listing(op, count);
+    search->stage = stage;
+    parts = parts_new(JOIN_SEARCH, op->proto);
+    for (uint32_t i = 0; i < count; i++) {
+        if (stage != SEARCH_FETCHING || keys[i].used > 0)
+            add_part(parts, op, call, &all[i], buf_bytes(&keys[i]));
+        buf_deinit(&keys[i]);
+    }
+    mem_free(keys);
+    outcome = op_scatter(coord, op, parts);
+    watch(coord, op);
+    return outcome;
+}
+
+/* One command for each key needs no transaction, whatever the settings. */
+static struct outcome
+delete_next(struct coord *coord, struct op *op, const struct cmd_call *call)
+{
+    struct page *page = &op->search->page;
+    size_t left = page_count(&page->candidates) - page->used;
+    struct parts *parts;
+
+    if (left == 0)
+        return page->is_cut ? begin_round(coord, op, call, SEARCH_LISTING)
+                            : drop_definition(coord, op, call);
+    parts = parts_new(JOIN_SUM, op->proto);
+    while (parts->count < min_u64(left, UNLINKS_MAX)) {
+        const struct bytes args[] = {
+            BYTES_LIT("unlink"),
+            page_hits(&page->candidates)[page->used++].hit.key};
+
+        parts_add_command(parts, RING_NOBODY, 0, args, ARRAY_LEN(args));
+    }
+    op->search->stage = SEARCH_DELETING;
+    op_mark(op, OP_HAS_RUN);
+    op_extend_now(coord, op, 0);
+    return op_scatter(coord, op, parts);
+}
+
+/* Return an outcome unless every part has served its slots. */
+static struct outcome
+check_round(struct coord *coord, struct op *op)
+{
+    struct search *search = op->search;
+    /* No node switches to other co-location rules before this one holds keys.
+     */
+    bool is_whole = !store_is_holding(coord->store) &&
+                    op->switches == store_switches(coord->store);
+    bool is_stale = false;
+
+    for (uint32_t i = 0; i < op->parts->count; i++) {
+        struct bytes reply = buf_bytes(&op->parts->part[i].reply);
+
+        if (reply.size > 0 && reply.data[0] == '-') {
+            if (op_has(op, OP_HAS_RUN) && reply_is_quorum_error(reply))
+                return outcome_of(op, OUTCOME_FAILED);
+            op_set_reply(op, reply);
+            return outcome_of(op, OUTCOME_DONE);
+        }
+        is_stale |= bytes_equal(reply, SEARCH_STALE);
+        is_whole &= reply.size > 0 && reply.data[0] == SEARCH_TAG;
+    }
+    if (is_whole || search->stage == SEARCH_DELETING) return outcome_none();
+    search->stage = SEARCH_IDLE;
+    if (fails_too_long(coord, op)) return outcome_of(op, OUTCOME_FAILED);
+    /* Each query is answered with a whole catalog, so they become rare. */
+    if (is_stale && !coord_is_alone(coord) &&
+        (search->failures & (search->failures - 1)) == 0)
+        return catch_up(coord, op);
+    return outcome_wait(op, WAIT_OWNERSHIP);
+}
+
+static struct outcome
+end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
+{
+    struct op *op = routing->op;
+    struct search *search = op->search;
+    struct outcome outcome = check_round(coord, op);
+    size_t start = call->reply->out.used;
+    const char *failure;
+
+    if (outcome.kind != OUTCOME_NONE) return outcome;
+    op_extend_now(coord, op, 0);
+    if (search->stage == SEARCH_PROBING) return catch_up(coord, op);
+    if (search->stage == SEARCH_DELETING) {
+        search->stage = SEARCH_RESTING; /* others run between the batches */
+        search->failures = 0;
+        return outcome_wait(op, WAIT_TURN);
+    }
+    failure = search->stage == SEARCH_LISTING
+                  ? page_take_listing(coord, search, op->parts)
+                  : page_take_fetched(coord, search, op->parts);
+    if (failure != NULL) return op_error(coord, op, failure);
+    if (op->is_write) return delete_next(coord, op, call);
+    if (page_lacks(search) > 0)
+        return begin_round(coord, op, call, SEARCH_FETCHING);
+    if (page_is_short(search)) {
+        search->misses++;
+        return begin_round(coord, op, call, SEARCH_LISTING);
+    }
+    if (is_info(op)) {
+        search_reply_info(call->reply, call->args[1], search->schema,
+                          search->page.total, search->page.malformed);
+    } else {
+        page_reply(search, call->reply);
+    }
+    return execute_finish(coord, routing, call, start);
+}
+
+/* Start, or start again, with the definition as it is now. */
+static struct outcome
+begin(struct coord *coord, struct routing *routing, struct cmd_call *call)
+{
+    struct op *op = routing->op;
+    struct search *search = op->search;
+    size_t start = call->reply->out.used;
+
+    if (op->is_write && call->arg_count > 2 && !cmd_arg_is(call, 2, "dd"))
+        return op_error(coord, op, "ERR FT.DROPINDEX accepts only DD");
+    search_clear_page(coord, search);
+    if (op->db != 0 || !search_load_schema(coord, search, call->args[1])) {
+        /* A node that is cut off would ask nobody. */
+        if (op->db == 0 && !search->has_caught_up && !coord_is_alone(coord))
+            return begin_round(coord, op, call, SEARCH_PROBING);
+        reply_unknown(op, call);
+    } else if (prepare(op, call)) {
+        return op->is_write && call->arg_count == 2
+                   ? drop_definition(coord, op, call)
+                   : begin_round(coord, op, call, SEARCH_LISTING);
+    }
+    return execute_finish(coord, routing, call, start);
+}
+
+struct outcome
+search_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
+{
+    struct op *op;
+
+    if (!op_keep_call(coord, routing, call))
+        return op_error(coord, routing->op, "ERR out of memory");
+    op = routing->op;
+    if (op->search == NULL) {
+        /* The user is checked when the definition is known. */
+        if (call->client->flags & CLIENT_RESTRICTED)
+            op->user = user_retain(call->client->user);
+        op->is_uncounted = op->asker.client != NULL;
+        client_order_stop(op->asker.client);
+    }
+    switch (search_of(coord, op)->stage) {
+    case SEARCH_IDLE: break;
+    case SEARCH_PROBING:
+    case SEARCH_LISTING:
+    case SEARCH_FETCHING:
+    case SEARCH_DELETING: return end_round(coord, routing, call);
+    case SEARCH_RESTING: return delete_next(coord, op, call);
+    case SEARCH_DROPPING:
+        op_set_reply(op, BYTES_LIT("+OK\r\n"));
+        return outcome_of(op, OUTCOME_DONE);
+    }
+    return begin(coord, routing, call);
+}

@@ -1,0 +1,319 @@
+/*
+ * serve.c - scan this node's slots for a search, a step at a time.
+ */
+#include "coord/search/serve.h"
+
+#include "cluster/member/catalog.h"
+#include "cluster/replication/host/sets.h"
+#include "coord/execute.h"
+#include "coord/route.h"
+#include "coord/scatter/leadership.h"
+#include "coord/scatter/parts.h"
+#include "coord/search/format.h"
+#include "coord/search/state.h"
+#include "coord/txn/finishing.h"
+#include "redis/command/call_stats.h"
+#include "storage/query/match.h"
+#include "storage/store/moving.h"
+
+enum {
+    OPEN_MAX = 16,    /* scans of one worker */
+    TURN_COST = 5000, /* of a step, besides its scanning */
+    HIT_BYTES = 48,   /* at most, besides its key, sort value and content */
+};
+
+#define MALFORMED "ERR malformed request from another node"
+
+static struct outcome
+answer(struct op *op, struct bytes reply)
+{
+    op_set_reply(op, reply);
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+/* Return 0 unless this node can serve the slots. */
+static uint64_t
+mark_of(struct coord *coord, const struct op *op)
+{
+    if (coord_is_alone(coord)) return op->asker.hops == 0 ? 2 : 0;
+    return ring_view_map(coord->view) != NULL
+               ? leadership_mark(coord, &op->search->share->slots)
+               : 0;
+}
+
+/* ---- before the scan ---- */
+
+static struct outcome
+cancel(struct coord *coord, struct routing *routing, struct cmd_call *call)
+{
+    struct wire_reader reader = wire_reader(call->args[1]);
+    uint64_t id = wire_u64(&reader);
+    size_t start = call->reply->out.used;
+
+    for (struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->search != NULL && op->search->share != NULL &&
+            op->asker.link != NULL && op->asker.link == routing->asker.link &&
+            op->asker.request_id == id)
+            op->search->share->is_cancelled = true;
+    }
+    reply_ok(call->reply);
+    return execute_finish(coord, routing, call, start);
+}
+
+/* Return false if the request is malformed. */
+static bool
+begin_share(struct coord *coord, struct op *op, struct bytes head)
+{
+    struct bytes bitmap = search_read_head(head).bitmap;
+    struct share *share;
+
+    if (bitmap.size != sizeof(share->slots.words)) return false;
+    share = search_of(coord, op)->share = mem_must_zero(sizeof(*share));
+    for (size_t i = 0; i < ARRAY_LEN(share->slots.words); i++)
+        share->slots.words[i] = bytes_little(bitmap.data + 8 * i, 8);
+    share->mark = mark_of(coord, op);
+    op->switches = store_switches(coord->store);
+    return true;
+}
+
+static bool
+is_wanted(const struct op *op)
+{
+    return search_has_asker(op) && !op->search->share->is_cancelled;
+}
+
+/* Return true if the slots have had this primary and the same keys since the
+ * request arrived. */
+static bool
+has_slots(struct coord *coord, const struct op *op)
+{
+    uint64_t mark = op->search->share->mark;
+
+    return mark != 0 && mark == mark_of(coord, op) &&
+           !store_is_holding(coord->store) &&
+           op->switches == store_switches(coord->store);
+}
+
+struct outcome
+search_serve(struct coord *coord, struct routing *routing,
+             struct cmd_call *call)
+{
+    struct outcome outcome;
+    struct share *share;
+    struct op *op;
+
+    if (call->arg_count <= SEARCH_ARG_QUERY)
+        return cancel(coord, routing, call);
+    if (!op_keep_call(coord, routing, call))
+        return op_error(coord, routing->op, "ERR out of memory");
+    op = routing->op;
+    if (op->search == NULL &&
+        !begin_share(coord, op, call->args[SEARCH_ARG_HEAD]))
+        return op_error(coord, op, MALFORMED);
+    share = op->search->share;
+    if (!is_wanted(op) || !has_slots(coord, op))
+        return answer(op, PARTS_UNANSWERED);
+    if (!coord_is_alone(coord)) {
+        if (share->proven_ms == 0 &&
+            !leadership_prove(coord, routing, call, &outcome))
+            return outcome;
+        if (share->proven_ms == 0) /* the workers' clocks are rounded */
+            share->proven_ms = coord_now(coord) + 1;
+        if (finishing_has_older(coord, share->proven_ms))
+            return finishing_wait(coord, routing, call);
+    }
+    if (search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash == 0)
+        return answer(op, BYTES_LIT("#"));
+    op_set_step(coord, op, STEP_SEARCH);
+    buf_must_add(&coord->scans, &op->id, sizeof(op->id));
+    search_serve_wake(coord);
+    return outcome_none();
+}
+
+/* ---- the scan ---- */
+
+/* Fill share->args, and the request's keys. Return an error text or NULL. */
+static const char *
+decode_args(struct coord *coord, struct op *op, struct scan_request *request)
+{
+    struct share *share = op->search->share;
+    struct wire_reader reader;
+    size_t count = 0;
+
+    if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count))
+        return "ERR out of memory";
+    reader = wire_reader(coord->args[SEARCH_ARG_KEYS]);
+    for (; !reader.is_bad && !wire_is_done(&reader); count++)
+        (void)wire_bytes(&reader);
+    if (reader.is_bad || count > QUERY_RESULTS_MAX) return MALFORMED;
+    share->args = mem_try((op->arg_count + count) * sizeof(*share->args));
+    if (share->args == NULL) return "ERR out of memory";
+    memcpy(share->args, coord->args, op->arg_count * sizeof(*share->args));
+    reader = wire_reader(coord->args[SEARCH_ARG_KEYS]);
+    for (size_t i = 0; i < count; i++)
+        share->args[op->arg_count + i] = wire_bytes(&reader);
+    request->keys = count > 0 ? share->args + op->arg_count : NULL;
+    request->key_count = (uint32_t)count;
+    return NULL;
+}
+
+static struct outcome
+open_scan(struct coord *coord, struct op *op)
+{
+    struct search *search = op->search;
+    struct share *share = search->share;
+    struct scan_request request = {.store = coord->store,
+                                   .slots = &share->slots,
+                                   .bytes_max = search_bytes_max(coord)};
+    const char *failure = decode_args(coord, op, &request);
+    struct query_error error;
+    struct search_head head;
+
+    if (failure != NULL) return op_error(coord, op, failure);
+    head = search_read_head(share->args[SEARCH_ARG_HEAD]);
+    if (!search_load_schema(coord, search, share->args[SEARCH_ARG_NAME]) ||
+        search->schema_hash != head.schema_hash)
+        return answer(op, SEARCH_STALE);
+    if (search->schema == NULL) return op_error(coord, op, "ERR out of memory");
+    search->query = query_parse(search->schema, share->args + SEARCH_ARG_QUERY,
+                                op->arg_count - SEARCH_ARG_QUERY, &error);
+    if (search->query == NULL) return op_error(coord, op, error.text);
+    coord->search_effects->follow_definitions(coord->effects.self);
+    request.query = search->query;
+    request.wanted = head.wanted;
+    request.reads_results = head.reads;
+    share->scan = scan_begin(&request);
+    return share->scan != NULL ? outcome_none()
+                               : op_error(coord, op, "ERR out of memory");
+}
+
+static struct outcome
+write_results(struct coord *coord, struct op *op)
+{
+    const struct scan *scan = op->search->share->scan;
+    size_t bytes = HIT_BYTES;
+
+    switch (scan_failure(scan)) {
+    case SCAN_OK: break;
+    case SCAN_NO_INDEX: return answer(op, SEARCH_STALE);
+    case SCAN_NO_MEMORY: return op_error(coord, op, SEARCH_TOO_LARGE);
+    case SCAN_UNREADABLE:
+        return op_error(coord, op, "ERR a document cannot be read from disk");
+    }
+    for (uint32_t i = 0; i < scan_count(scan); i++) {
+        struct scan_result result = scan_result(scan, i);
+
+        bytes += HIT_BYTES + result.key.size + result.sort.size +
+                 result.content.size;
+    }
+    op->reply.used = 0;
+    if (bytes > REPLY_MOST || buf_reserve(&op->reply, bytes) != ERR_OK)
+        return op_error(coord, op, SEARCH_TOO_LARGE);
+    wire_put_u8(&op->reply, SEARCH_TAG);
+    wire_put_u64(&op->reply, scan_total(scan));
+    wire_put_u64(&op->reply, scan_malformed(scan));
+    for (uint32_t i = 0; i < scan_count(scan); i++) {
+        struct scan_result result = scan_result(scan, i);
+        struct search_hit hit = {result.key, result.sort, result.content,
+                                 BYTES_LIT("")};
+        char room[8];
+
+        if (op->search->query->has_knn)
+            hit.distance = match_sort_number(room, result.distance);
+        search_put_hit(&op->reply, &hit);
+    }
+    op_weigh(op);
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+/* Return an outcome if the slots or the definition have changed. */
+static struct outcome
+check_again(struct coord *coord, struct op *op)
+{
+    const struct search *search = op->search;
+
+    if (!has_slots(coord, op)) return answer(op, PARTS_UNANSWERED);
+    return search_find_hash(coord, search->share->args[SEARCH_ARG_NAME]) ==
+                   search->schema_hash
+               ? outcome_none()
+               : answer(op, SEARCH_STALE);
+}
+
+static uint64_t
+count_changes(const struct coord *coord)
+{
+    return catalog_generation(coord->env->shared->catalog) +
+           store_switches(coord->store) +
+           (coord_is_alone(coord) ? 0
+                                  : sets_status(coord->ordered.sets)->changes);
+}
+
+/* The check at the end decides. The earlier ones save work. */
+static struct outcome
+advance(struct coord *coord, struct op *op, uint32_t *budget)
+{
+    struct share *share = op->search->share;
+    uint64_t changes = count_changes(coord);
+    struct outcome outcome = outcome_none();
+    enum index_progress progress;
+
+    if (!is_wanted(op)) return answer(op, PARTS_UNANSWERED);
+    if (share->scan == NULL) {
+        outcome = open_scan(coord, op);
+    } else if (changes != share->changes) {
+        outcome = check_again(coord, op);
+    }
+    share->changes = changes;
+    if (outcome.kind != OUTCOME_NONE) return outcome;
+    progress = scan_step(share->scan, budget, coord_wall(coord));
+    if (progress == INDEX_WAITING) op_set_timer(coord, op, 1);
+    if (progress != INDEX_DONE) return outcome_none();
+    outcome = check_again(coord, op);
+    return outcome.kind != OUTCOME_NONE ? outcome : write_results(coord, op);
+}
+
+/* ---- the queue ---- */
+
+void
+search_serve_wake(struct coord *coord)
+{
+    coord->search_effects->request_steps(coord->effects.self);
+}
+
+struct op *
+search_serve_next(struct coord *coord)
+{
+    const uint64_t *ids = (const void *)coord->scans.data;
+    size_t open = min_u64(coord->scans.used / sizeof(*ids), OPEN_MAX);
+
+    for (size_t i = 0; i < open; i++) {
+        uint32_t at = (uint32_t)((coord->next_scan + i) % open);
+        struct op *op = op_find(coord, ids[at]);
+
+        ASSERT(op != NULL && op->step == STEP_SEARCH);
+        if (op_has_timer(op)) continue;
+        coord->next_scan = at;
+        return op;
+    }
+    return NULL;
+}
+
+struct outcome
+search_serve_step(struct coord *coord, struct op *op, uint32_t *budget)
+{
+    uint64_t *id = (uint64_t *)(void *)coord->scans.data + coord->next_scan;
+    struct outcome outcome;
+
+    ASSERT(*id == op->id);
+    (void)call_stats_lap(coord->env);
+    outcome = advance(coord, op, budget);
+    op->spent += call_stats_units(coord->env, call_stats_lap(coord->env));
+    *budget -= (uint32_t)min_u64(*budget, TURN_COST);
+    if (outcome.kind == OUTCOME_NONE) {
+        coord->next_scan++;
+    } else {
+        coord->scans.used -= sizeof(*id);
+        memmove(id, id + 1, coord->scans.used - coord->next_scan * sizeof(*id));
+    }
+    return outcome;
+}

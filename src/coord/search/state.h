@@ -1,0 +1,87 @@
+/*
+ * state.h - what the op of a search keeps between its steps.
+ */
+#ifndef COORD_SEARCH_STATE_H
+#define COORD_SEARCH_STATE_H
+
+#include "coord/state.h"
+#include "storage/index/scan.h"
+
+/* What a client's command has just waited for. */
+enum search_stage {
+    SEARCH_IDLE,
+    SEARCH_PROBING, /* whether the ring can be reached, for an unknown name */
+    SEARCH_LISTING,
+    SEARCH_FETCHING,
+    SEARCH_DELETING,
+    SEARCH_RESTING, /* between two batches of DD */
+    SEARCH_DROPPING,
+};
+
+/* The merged results; see page.h. */
+struct page {
+    uint64_t total, malformed;
+    bool is_cut;           /* more matches follow the last candidate */
+    struct buf candidates; /* struct page_hit, from the query's offset on */
+    size_t used;           /* so many have been fetched or deleted */
+    struct buf hits;       /* struct page_hit, with their content */
+    struct buf replies;    /* struct buf; all hits point into them */
+    uint64_t reserved;     /* of the temporary budget */
+};
+
+/* One primary's part; see serve.h. */
+struct share {
+    struct slot_bitmap slots;
+    uint64_t mark;     /* leadership_mark() before the proof */
+    int64_t proven_ms; /* 0: not yet */
+    uint64_t changes;  /* to the ring and its definitions, at the last check */
+    bool is_cancelled;
+    struct scan *scan;  /* NULL while it is queued */
+    struct bytes *args; /* those of the op, and then the keys */
+};
+
+struct search {
+    struct schema *schema;
+    uint64_t schema_hash;
+    struct query *query;
+    struct share *share; /* NULL in a client's command, which has the rest */
+
+    enum search_stage stage;
+    bool reads;         /* the listing brings the content */
+    bool has_caught_up; /* with the peers' definitions */
+    uint32_t spare;     /* candidates listed beyond the page */
+    uint32_t misses;    /* listings whose candidates were too few */
+    uint32_t failures;  /* of consecutive rounds */
+    int64_t failed_ms;  /* when the first of those failed */
+    int64_t began_ms;
+    struct page page;
+};
+
+/* Return the op's search, which is new at the first call. */
+struct search *search_of(struct coord *coord, struct op *op);
+void search_free(struct coord *coord, struct op *op);
+/* Free the page, and leave an empty one. */
+void search_clear_page(struct coord *coord, struct search *search);
+
+/* Return the hash of the schema that this node has for a name, or 0. */
+uint64_t search_find_hash(const struct coord *coord, struct bytes name);
+/* Forget the schema and query, and decode the name's present schema. Return
+ * false if there is none. Without memory, search->schema is NULL. */
+bool search_load_schema(const struct coord *coord, struct search *search,
+                        struct bytes name);
+
+/* Return how many bytes of results a search may hold now. */
+uint64_t search_bytes_max(const struct coord *coord);
+/* Charge more bytes to the page. Return false if the budget lacks them. */
+bool search_reserve(const struct coord *coord, struct page *page,
+                    uint64_t bytes);
+
+/* Return true if somebody waits for the op's reply. */
+static inline bool
+search_has_asker(const struct op *op)
+{
+    return op->asker.client != NULL || op->asker.link != NULL ||
+           op->asker.parent != NULL;
+}
+
+#endif

@@ -96,6 +96,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_script_copies.c \
 	tests/sim/stories/ring_stories_script_costs.c \
 	tests/sim/stories/ring_stories_scripts.c \
+	tests/sim/stories/ring_stories_search.c \
 	tests/sim/stories/ring_stories_variables.c \
 	tests/sim/stories/ring_stories_users.c \
 	tests/sim/stories/ring_stories_shed.c \

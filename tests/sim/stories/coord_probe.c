@@ -63,3 +63,33 @@ coord_probe_make_overdue(struct coord *coord)
     for (int i = 0; i < 10; i++)
         read_answers_check_overdue(coord);
 }
+
+uint32_t
+coord_probe_scans(const struct node *node)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < node->worker_count; i++)
+        bytes += node->workers[i].coord->scans.used;
+    return (uint32_t)(bytes / sizeof(uint64_t));
+}
+
+/* A scan with a timer sleeps. This timer is not listed, so it never fires. */
+void
+coord_probe_hold_scans(struct node *node, bool is_held)
+{
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        struct coord *coord = node->workers[i].coord;
+
+        for (struct op *op = coord->oldest; op != NULL; op = op->newer) {
+            if (op->step != STEP_SEARCH ||
+                op->spec->route != CMD_ROUTE_PEER_SEARCH)
+                continue;
+            if (is_held) {
+                op->retry_ms = INT64_MAX - 1;
+            } else {
+                op_set_timer(coord, op, 0);
+            }
+        }
+    }
+}

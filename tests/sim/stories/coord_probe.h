@@ -20,6 +20,10 @@ void coord_probe_end_avoidance(struct coord *coord);
 struct node;
 /* Occupy every place for a cross-node transaction, or free them again. */
 void coord_probe_fill_transactions(struct node *node, bool is_full);
+/* Count the node's scans that have begun or are queued. */
+uint32_t coord_probe_scans(const struct node *node);
+/* Give those no further steps, or let them go on. */
+void coord_probe_hold_scans(struct node *node, bool is_held);
 /* Return the reads that wait for holders, as their timer would. */
 void coord_probe_make_overdue(struct coord *coord);
 

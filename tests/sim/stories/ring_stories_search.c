@@ -1,0 +1,397 @@
+/*
+ * Stories of what can happen before and during a search. In the simulator, a
+ * step of a scan takes a millisecond.
+ */
+#include "sim/stories/coord_probe.h"
+#include "sim/stories/story.h"
+
+#include <stdio.h>
+
+enum { DOCUMENTS = 200, FIRST = 100, SLOW_WORDS = 24, SOON_MS = 60 };
+
+#define OK "+OK\r\n"
+#define ALL "*1\r\n:200\r\n"
+#define COUNT "FT.SEARCH i * LIMIT 0 0"
+
+#define HEARS(sim, node, count, reply)                                         \
+    cr_assert_str_eq(sim_hear(sim, node, 0, count), reply)
+
+/* Write d:100 to d:299. Each has its number in `n`. */
+static void
+write_documents(struct sim *sim, uint32_t node)
+{
+    struct buf lines = {0};
+
+    for (uint32_t i = FIRST; i < FIRST + DOCUMENTS; i++)
+        buf_must_printf(&lines, "HSET d:%u n %u t %01500u\r\n", i, i, i);
+    buf_must_add(&lines, "", 1);
+    sim_say(sim, node, 1, lines.data);
+    cr_assert(strchr(sim_hear(sim, node, 1, DOCUMENTS), '-') == NULL);
+    buf_deinit(&lines);
+}
+
+static struct sim *
+with_documents(struct sim *sim)
+{
+    sim_set_setting(sim, SETTING_SEARCH, "yes");
+    SAYS_SOON(sim, 0, "FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC t TEXT", OK);
+    write_documents(sim, 0);
+    SAYS(sim, 0, COUNT, ALL);
+    return sim;
+}
+
+static struct sim *
+nodes_with_documents(uint32_t nodes, uint64_t seed)
+{
+    return with_documents(nodes > 1
+                              ? ring_of(&SLOPPY, nodes, seed)
+                              : sim_new(&(struct sim_config){
+                                    .seed = seed, .nodes = 1, .workers = 2}));
+}
+
+/* Append a search that matches every document, but reads each many times. */
+static void
+put_slow_search(struct buf *out, const char *options)
+{
+    buf_must_printf(out, "FT.SEARCH i \"");
+    for (uint32_t i = 0; i < SLOW_WORDS; i++)
+        buf_must_printf(out, "-*000x%u* ", i);
+    buf_must_printf(out, "\" %s\r\n", options);
+}
+
+static void
+say_slow_search(struct sim *sim, uint32_t node, const char *options)
+{
+    struct buf line = {0};
+
+    put_slow_search(&line, options);
+    buf_must_add(&line, "", 1);
+    sim_say(sim, node, 0, line.data);
+    buf_deinit(&line);
+}
+
+static uint32_t
+scans_at(struct sim *sim, uint32_t node)
+{
+    return coord_probe_scans(sim_node(sim, node));
+}
+
+static void
+hold_scan(struct sim *sim, uint32_t node)
+{
+    for (uint32_t ms = 0; ms < 1000 && scans_at(sim, node) == 0; ms++)
+        (void)sim_run_for(sim, 1);
+    cr_assert(scans_at(sim, node) > 0);
+    coord_probe_hold_scans(sim_node(sim, node), true);
+}
+
+static void
+release_scan(struct sim *sim, uint32_t node)
+{
+    coord_probe_hold_scans(sim_node(sim, node), false);
+    /* The worker notices its new timer in its next turn. */
+    (void)sim_call_on(sim, node, 2, "PING");
+}
+
+static uint32_t
+leader(struct sim *sim, uint32_t nodes)
+{
+    return nodes > 1 ? primary_of(sim, 0, nodes, "d:100") : 0;
+}
+
+/* ---- leadership ---- */
+
+/* The requests are in its sockets before the news of its successor. */
+CASE(search, a_thawed_primary_does_not_answer_from_old_keys)
+{
+    static const char *const asked[][2] = {
+        {"DBSIZE\r\n", ":201\r\n"},
+        {"KEYS d:new\r\n", "*1\r\n$5\r\nd:new\r\n"},
+        {"SCAN 0 MATCH d:new COUNT 9999\r\n",
+         "*2\r\n$1\r\n0\r\n*1\r\n$5\r\nd:new\r\n"},
+        {COUNT "\r\n", "*1\r\n:201\r\n"}};
+    struct sim *sim = nodes_with_documents(3, 1);
+    uint32_t old = leader(sim, 3), other = (old + 1) % 3;
+
+    for (uint32_t i = 0; i < ARRAY_LEN(asked); i++)
+        (void)sim_call_on(sim, old, i + 2, "PING");
+    sim_pause(sim, old, sim_now_ms(sim) + 6000);
+    for (uint32_t i = 0; i < ARRAY_LEN(asked); i++)
+        sim_slow(sim, i % 3, old, 50);
+    SAYS(sim, other, "HSET d:new n 1", ":1\r\n");
+    cr_assert(sim_is_paused(sim, old));
+    for (uint32_t i = 0; i < ARRAY_LEN(asked); i++)
+        sim_say(sim, old, i + 2, asked[i][0]);
+    for (uint32_t i = 0; i < ARRAY_LEN(asked); i++)
+        cr_expect_str_eq(sim_hear(sim, old, i + 2, 1), asked[i][1]);
+    sim_free(sim);
+}
+
+CASE(search, without_a_quorum_only_the_search_fails)
+{
+    struct sim *sim = nodes_with_documents(3, 2);
+    uint32_t last = leader(sim, 3);
+
+    sim_crash(sim, (last + 1) % 3, true);
+    sim_crash(sim, (last + 2) % 3, true);
+    (void)sim_run_for(sim, 30000);
+    SAYS(sim, last, "DBSIZE", ":200\r\n");
+    SAYS(sim, last, "KEYS d:100", "*1\r\n$5\r\nd:100\r\n");
+    REFUSES(sim, last, "SCAN 0", "*2\r\n");
+    REFUSES(sim, last, COUNT, "-NOQUORUM");
+    sim_free(sim);
+}
+
+CASE(search, the_proof_does_not_wait_for_another_data_centre)
+{
+    static const struct sim_ring two = {.replicas = 3,
+                                        .read_quorum = 2,
+                                        .write_quorum = 2,
+                                        .datacenters = 2,
+                                        .wan_delay_ms = 40,
+                                        .scope = "local",
+                                        .home = "dc1"};
+    struct sim *sim = with_documents(ring_of(&two, 6, 3));
+
+    for (uint32_t node = 0; node < 6; node++) {
+        int64_t began_ms = sim_now_ms(sim);
+
+        SAYS(sim, node, COUNT, ALL);
+        SAYS(sim, node, "DBSIZE", ":200\r\n");
+        cr_assert(node % 2 == 1 || sim_now_ms(sim) - began_ms < 40);
+    }
+    sim_free(sim);
+}
+
+/* ---- during a pause ---- */
+
+CASE(search, a_search_keeps_its_place_and_outlasts_the_timeout)
+{
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        struct sim *sim = nodes_with_documents(nodes, 4);
+        uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
+        struct buf lines = {0};
+
+        buf_must_printf(&lines, "DEL d:100\r\n");
+        put_slow_search(&lines, "LIMIT 0 0");
+        buf_must_printf(&lines, "DEL d:101\r\n" COUNT "\r\n%c", 0);
+        sim_say(sim, node, 0, lines.data);
+        hold_scan(sim, primary);
+        (void)sim_run_for(sim, 40000);
+        cr_assert_str_eq(sim_call_on(sim, primary, 2, "EXISTS d:101"),
+                         ":1\r\n");
+        cr_assert(scans_at(sim, primary) == 1);
+        release_scan(sim, primary);
+        HEARS(sim, node, 4, ":1\r\n*1\r\n:199\r\n:1\r\n*1\r\n:198\r\n");
+        buf_deinit(&lines);
+        sim_free(sim);
+    }
+}
+
+CASE(search, it_starts_again_after_a_failover)
+{
+    struct sim *sim = nodes_with_documents(3, 5);
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+
+    say_slow_search(sim, node, "LIMIT 0 0");
+    hold_scan(sim, primary);
+    sim_crash(sim, primary, true);
+    HEARS(sim, node, 1, ALL);
+    sim_free(sim);
+}
+
+/* The node frees the slots that it has lost, with their rows. */
+CASE(search, it_starts_again_after_slots_have_moved)
+{
+    struct sim *sim = with_documents(ring_with_spares(7, 3, 6));
+    uint32_t primary = leader(sim, 3);
+
+    say_slow_search(sim, primary, "LIMIT 0 0");
+    hold_scan(sim, primary);
+    for (uint32_t node = 3; node < 7; node++)
+        sim_start(sim, node);
+    becomes_quiet(sim, 7, QUIET_MS);
+    cr_assert(store_count(sim_store(sim, primary), 0) < DOCUMENTS);
+    release_scan(sim, primary);
+    HEARS(sim, primary, 1, ALL);
+    sim_free(sim);
+}
+
+CASE(search, it_starts_again_after_a_rule_has_moved_keys)
+{
+    struct sim *sim = nodes_with_documents(5, 7);
+    uint32_t primary = leader(sim, 5), node = (primary + 1) % 5;
+
+    say_slow_search(sim, node, "LIMIT 0 0");
+    hold_scan(sim, primary);
+    cr_assert_str_eq(sim_call_on(sim, node, 2, "KULA.COLOCATE ADD d:"), OK);
+    (void)sim_run_for(sim, 10000);
+    release_scan(sim, primary);
+    HEARS(sim, node, 1, ALL);
+    sim_free(sim);
+}
+
+/* Another name keeps the rows. */
+CASE(search, it_notices_that_its_index_was_dropped)
+{
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        struct sim *sim = nodes_with_documents(nodes, 8);
+        uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
+
+        SAYS(sim, 0, "FT.CREATE j PREFIX 1 d: SCHEMA n NUMERIC t TEXT", OK);
+        say_slow_search(sim, node, "LIMIT 0 0");
+        hold_scan(sim, primary);
+        cr_assert_str_eq(sim_call_on(sim, node, 2, "FT.DROPINDEX i"), OK);
+        release_scan(sim, primary);
+        HEARS(sim, node, 1, "-i: no such index\r\n");
+        sim_free(sim);
+    }
+}
+
+static void
+ignore_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)context;
+    (void)conn;
+    (void)bytes;
+}
+
+/* Together, these searches take far longer than SOON_MS. */
+static void
+queue_searches(struct sim *sim, uint32_t node, uint32_t primary,
+               struct sim_conn **conns, uint32_t count)
+{
+    struct buf line = {0};
+
+    put_slow_search(&line, "LIMIT 0 0");
+    for (uint32_t i = 0; i < count; i++) {
+        conns[i] = sim_connect(sim, node, 0, NULL, NULL, ignore_bytes);
+        sim_send(sim, conns[i], buf_bytes(&line));
+    }
+    buf_deinit(&line);
+    (void)sim_run_for(sim, SOON_MS);
+    cr_assert(scans_at(sim, primary) > count / 2);
+}
+
+CASE(search, scans_end_when_their_clients_close)
+{
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        struct sim *sim = nodes_with_documents(nodes, 9);
+        uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
+        struct sim_conn *conns[40];
+
+        queue_searches(sim, node, primary, conns, ARRAY_LEN(conns));
+        for (uint32_t i = 0; i < ARRAY_LEN(conns); i++)
+            sim_disconnect(sim, conns[i]);
+        (void)sim_run_for(sim, SOON_MS);
+        cr_assert(eq(u32, scans_at(sim, primary), 0));
+        SAYS(sim, node, COUNT, ALL);
+        sim_free(sim);
+    }
+}
+
+CASE(search, scans_end_when_their_link_closes)
+{
+    struct sim *sim = nodes_with_documents(3, 10);
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+    struct sim_conn *conns[40];
+
+    queue_searches(sim, node, primary, conns, ARRAY_LEN(conns));
+    sim_crash(sim, node, false);
+    (void)sim_run_for(sim, SOON_MS);
+    cr_assert(eq(u32, scans_at(sim, primary), 0));
+    sim_free(sim);
+}
+
+CASE(search, timeout_ends_a_search_that_waits_for_its_primary)
+{
+    struct sim *sim = nodes_with_documents(3, 11);
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+
+    say_slow_search(sim, node, "TIMEOUT 300");
+    hold_scan(sim, primary);
+    HEARS(sim, node, 1, "-ERR Timeout limit was reached\r\n");
+    release_scan(sim, primary);
+    SAYS(sim, node, COUNT, ALL);
+    cr_assert(eq(u32, scans_at(sim, primary), 0));
+    sim_free(sim);
+}
+
+/* ---- pages and definitions ---- */
+
+/* One primary is held while the others' first documents go. 3 are fewer than
+ * the spare candidates, and 60 are more. */
+CASE(search, a_page_is_full_although_its_first_candidates_have_gone)
+{
+    for (uint32_t gone = 3; gone <= 60; gone += 57) {
+        struct sim *sim = nodes_with_documents(5, 12);
+        uint32_t held = leader(sim, 5), kept = 0;
+        char line[32], last[32];
+
+        say_slow_search(sim, 0, "NOCONTENT LIMIT 0 11");
+        hold_scan(sim, held);
+        (void)sim_run_for(sim, 1000);
+        for (uint32_t i = FIRST, deleted = 0; deleted < gone || kept < 11;
+             i++) {
+            (void)snprintf(line, sizeof(line), "DEL d:%u", i);
+            if (deleted < gone &&
+                (gone > 3 || primary_of(sim, 0, 5, line + 4) != held)) {
+                cr_assert_str_eq(sim_call_on(sim, 0, 2, line), ":1\r\n");
+                deleted++;
+            } else if (++kept == 11) {
+                (void)snprintf(last, sizeof(last), "d:%u\r\n", i);
+            }
+        }
+        release_scan(sim, held);
+        const char *reply = sim_hear(sim, 0, 0, 1);
+
+        cr_assert(strncmp(reply, "*12\r\n", 5) == 0, "%s", reply);
+        cr_assert_str_eq(reply + strlen(reply) - strlen(last), last);
+        sim_free(sim);
+    }
+}
+
+CASE(search, a_node_asks_its_peers_for_a_name_that_it_has_missed)
+{
+    struct sim *sim = nodes_with_documents(5, 13);
+
+    for (uint32_t node = 1; node < 5; node++) {
+        char line[64];
+
+        sim_partition(sim, 1, 1U << node);
+        (void)sim_run_for(sim, 5000);
+        (void)snprintf(line, sizeof(line), "FT.CREATE n%u SCHEMA n NUMERIC",
+                       node);
+        SAYS(sim, 0, line, OK);
+        sim_heal(sim);
+        (void)snprintf(line, sizeof(line), "FT.SEARCH n%u * LIMIT 0 0", node);
+        SAYS(sim, node, line, ALL);
+    }
+    sim_free(sim);
+}
+
+CASE(search, a_node_that_is_cut_off_does_not_call_a_name_unknown)
+{
+    struct sim *sim = nodes_with_documents(3, 15);
+
+    sim_partition(sim, 1, 6);
+    (void)sim_run_for(sim, 10000);
+    SAYS(sim, 1, "FT.CREATE new SCHEMA n NUMERIC", OK);
+    REFUSES(sim, 0, "FT.SEARCH new *", "-NOQUORUM");
+    SAYS(sim, 1, "FT.SEARCH other *", "-other: no such index\r\n");
+    sim_free(sim);
+}
+
+CASE(search, dd_deletes_the_documents_and_then_the_index)
+{
+    for (uint32_t nodes = 1; nodes <= 5; nodes += 4) {
+        struct sim *sim = nodes_with_documents(nodes, 14);
+
+        SAYS(sim, 0, "SET d:string v", OK);
+        REFUSES(sim, 0, "FT.DROPINDEX i D", "-ERR");
+        SAYS(sim, nodes - 1, "FT.DROPINDEX i DD", OK);
+        SAYS(sim, 0, "KEYS *", "*1\r\n$8\r\nd:string\r\n");
+        SAYS(sim, 0, "FT.INFO i", "-Unknown index name\r\n");
+        sim_free(sim);
+    }
+}

@@ -2,6 +2,7 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/search_effects.h"
 
 void
 lone_session_due(struct worker *worker, struct session *session)
@@ -30,6 +31,7 @@ lone_begin(struct node *node)
             .effects = {.finished = finished,
                         .send_items = messages_send,
                         .self = worker},
+            .search_effects = &search_effects,
         });
     }
 }

@@ -21,6 +21,7 @@
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "ring/sets.h"
+#include "storage/index/indexes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -227,6 +228,10 @@ check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
     add(reasons, sets_status(ring_sets(ring))->has_undelivered,
         "node has writes that were made without a quorum and have not "
         "committed");
+    add(reasons,
+        indexes_stats(worker_shared(worker)->store, BYTES_LIT(""))
+            .pending_slots,
+        "slots are still being indexed for search");
     check_secret(worker, reasons);
 }
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "node/links/bus.h"
 #include "node/reports/observe.h"
+#include "node/services/search/search_host.h"
 #include "node/services/sentinel/sentinel_host.h"
 #include "node/services/service/api.h"
 #include "node/services/settings/catalog_sync.h"
@@ -110,6 +111,7 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
 {
     if (is_of_catalog(topic)) {
         catalog_sync_answer(worker, topic, question, out);
+        search_host_follow(worker_node(worker));
     } else if (topic == TOPIC_MASTER_NAME) {
         failover_host_take_name(worker_node(worker), question);
     } else if (topic == TOPIC_DATABASES) {
@@ -139,6 +141,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
         ask_node(worker, head->from.node, TOPIC_CATALOG_MERGE,
                  buf_bytes(&records));
     buf_deinit(&records);
+    search_host_follow(worker_node(worker));
     return 0;
 }
 
@@ -507,6 +510,14 @@ queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
     const struct peer_query request = {.topic = topic, .question = question};
 
     free_query(send_query(worker_of_call(call), &request, 0, NULL));
+}
+
+void
+queries_tell_self(struct worker *worker, enum peer_topic topic,
+                  struct bytes question)
+{
+    (void)ask_self(worker,
+                   &(struct peer_query){.topic = topic, .question = question});
 }
 
 void

@@ -23,6 +23,10 @@ bool queries_exchange(struct cmd_call *call, struct exchange *exchange);
 void queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
                         struct bytes question);
 
+/* Have this node act on a question, as a peer would. */
+void queries_tell_self(struct worker *worker, enum peer_topic topic,
+                       struct bytes question);
+
 /* Receives the answers of queries_gather. */
 struct gathering {
     void (*take)(void *self, uint16_t node, struct bytes answer);

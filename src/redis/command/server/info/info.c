@@ -11,6 +11,7 @@
 #include "base/number.h"
 #include "config/derived.h"
 #include "config/policy_name.h"
+#include "redis/command/search/definitions.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/server/connection/role.h"
 #include "redis/command/server/info/info_keyspace.h"
@@ -18,6 +19,7 @@
 #include "redis/command/server/save.h"
 #include "redis/pubsub/lanes.h"
 #include "redis/pubsub/waiters.h"
+#include "storage/index/indexes.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/eviction/policy.h"
@@ -679,6 +681,24 @@ info_tls(struct info *info)
     put_int(info, "bus_links_plain", atomic_load(&facts->plain_links));
 }
 
+static void
+info_search(struct info *info)
+{
+    struct index_stats stats =
+        indexes_stats(info->shared->store, BYTES_LIT(""));
+    size_t count;
+    struct catalog_record **names = definitions_list(info->shared, &count);
+
+    definitions_release(names, count);
+    put_int(info, "search_number_of_indexes", (int64_t)count);
+    put_int(info, "search_definitions", (int64_t)stats.indexes);
+    put_int(info, "search_rows", (int64_t)stats.rows);
+    put_int(info, "search_used_memory_indexes", (int64_t)stats.bytes);
+    put_int(info, "search_pending_keys", (int64_t)stats.pending_keys);
+    put_int(info, "search_pending_slots", (int64_t)stats.pending_slots);
+    put_int(info, "search_unindexed_slots", (int64_t)stats.unindexed_slots);
+}
+
 /* Lines that node/ has. */
 static void
 info_ring(struct info *info)
@@ -727,6 +747,7 @@ static const struct section {
     {"cluster", "Cluster", 7, info_cluster},
     {"keyspace", "Keyspace", 7, info_keyspace},
     {"tls", "TLS", SECTION_EVERYTHING, info_tls},
+    {"search", "Search", SECTION_EVERYTHING, info_search},
     {"ring", "Ring", SECTION_EVERYTHING, info_ring},
     {"services", "Services", SECTION_EVERYTHING, info_services},
 };
@@ -767,7 +788,9 @@ admin_info(struct cmd_call *call)
 
     info.out->used = 0;
     for (i = 0; i < ARRAY_LEN(sections); i++) {
-        if (!(set & 1u << i)) continue;
+        if (!(set & 1u << i) ||
+            (sections[i].write == info_search && !cmd_has_search(info.shared)))
+            continue;
         if (info.out->used > 0) put_fixed(&info, "\r\n");
         buf_must_printf(info.out, "# %s\r\n", sections[i].title);
         sections[i].write(&info);

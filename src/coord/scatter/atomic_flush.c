@@ -9,6 +9,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
+#include "coord/scatter/flush_indexes.h"
 #include "coord/scatter/flush_survey.h"
 #include "coord/scatter/reply_merge.h"
 #include "coord/waits.h"
@@ -328,7 +329,7 @@ atomic_flush_join(struct coord *coord, struct op *op)
     if (phase == FLUSH_DECIDE)
         return next_round(coord, op, FLUSH_FINISH, 1, attempt->count);
     op_set_reply(op, BYTES_LIT("+OK\r\n"));
-    return outcome_of(op, OUTCOME_DONE);
+    return flush_indexes(coord, op);
 }
 
 bool

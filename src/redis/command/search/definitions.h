@@ -57,7 +57,7 @@ bool definitions_permit(struct cmd_call *call, const struct schema *schema,
 bool definitions_drop(const struct cmd_env *env, struct bytes name,
                       struct buf *change);
 /* A node without peers flushes a database, or all if `db` is negative. In a
- * ring, coord/scatter/flush_all.h drops the definitions. */
+ * ring, coord/scatter/flush_indexes.h drops the definitions. */
 void definitions_flush_alone(const struct cmd_call *call, int32_t db);
 
 #endif

@@ -7,7 +7,8 @@ from sentinels import Wire
 def test_info_and_hello_list_the_modules(start_node):
     node = start_node()
     wire = Wire(node.port)
-    assert [row["name"] for row in node.info()["modules"]] == ["ReJSON", "bf"]
+    assert [row["name"] for row in node.info()["modules"]] == [
+        "ReJSON", "bf", "search"]
     assert pairs(wire.call("HELLO"))["modules"] == wire.call("MODULE", "LIST")
 
 

@@ -344,6 +344,22 @@ const struct metric metric_table[] = {
     {"kula_job_eta_seconds", GAUGE, "jobs/{kind=kind}/eta_s", 1,
      "Estimate of the time that a running transfer still needs."},
 
+    /* Search. */
+    {"kula_search_indexes", GAUGE, "info/search/search_number_of_indexes", 1,
+     "Names of search indexes."},
+    {"kula_search_definitions", GAUGE, "info/search/search_definitions", 1,
+     "Different definitions of search indexes."},
+    {"kula_search_rows", GAUGE, "info/search/search_rows", 1,
+     "Rows of this node's keys in search indexes."},
+    {"kula_search_memory_bytes", GAUGE,
+     "info/search/search_used_memory_indexes", 1, "Memory of those rows."},
+    {"kula_search_pending_keys", GAUGE, "info/search/search_pending_keys", 1,
+     "Changes of keys that the rows do not have yet."},
+    {"kula_search_pending_slots", GAUGE, "info/search/search_pending_slots", 1,
+     "Slots whose keys must all be read for an index."},
+    {"kula_search_unindexed_slots", GAUGE, "info/search/search_unindexed_slots",
+     1, "Slots without memory for their rows, which are searched slowly."},
+
     /* TLS. */
     {"kula_tls_cert_expiry_timestamp_seconds", GAUGE, "info/tls/expiry_s", 1,
      "Expiry time of the certificate that expires first."},

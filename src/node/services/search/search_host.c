@@ -14,6 +14,7 @@ struct search_host {
     /* The catalog's generation that the store has; 0 while search is off. */
     _Atomic uint64_t generation;
     _Atomic bool has_defined; /* ever, so there may be rows to build or free */
+    _Atomic bool is_indexing;
 };
 
 struct search_worker {
@@ -75,6 +76,12 @@ search_host_follow(struct node *node)
     lock_drop(&host->lock);
 }
 
+bool
+search_host_is_indexing(const struct node *node)
+{
+    return host_of(node)->is_indexing;
+}
+
 void
 search_host_resume(struct worker *worker, uint64_t op_id)
 {
@@ -127,10 +134,14 @@ static void
 tick(struct worker *worker)
 {
     struct node *node = worker_node(worker);
+    struct store *store = node_shared(node)->store;
 
     if (worker_index(worker) != 0 || worker_is_reading(worker)) return;
     search_host_follow(node);
-    if (host_of(node)->has_defined) indexes_tick(node_shared(node)->store);
+    if (!host_of(node)->has_defined) return;
+    indexes_tick(store);
+    host_of(node)->is_indexing =
+        indexes_stats(store, BYTES_LIT("")).pending_slots > 0;
 }
 
 static void

@@ -9,6 +9,8 @@
 
 /* Apply any change of the catalog or of the setting `search`. Any thread. */
 void search_host_follow(struct node *node);
+/* Return true if some slots lacked their rows at the last tick. */
+bool search_host_is_indexing(const struct node *node);
 /* Have coord_resume() called in one of the next steps. */
 void search_host_resume(struct worker *worker, uint64_t op_id);
 

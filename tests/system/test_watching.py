@@ -30,7 +30,7 @@ WATCHING = {
         command|count command|docs command|info command|list kula.hints
         kula.hotkeys kula.nodes kula.prefixmemory kula.quorum kula.view
         kula.status kula.events kula.feature kula.jobs kula.safetostop
-        kula.scale function|dump function|list function|stats
+        kula.scale function|dump function|list function|stats ft._list
         pubsub|channels pubsub|shardchannels pubsub|numsub
         pubsub|shardnumsub pubsub|numpat acl|cat acl|list acl|log acl|users
         acl|whoami
@@ -73,11 +73,12 @@ REFUSED = {"cluster|count-failure-reports", "cluster|links",
 NOT_WATCHING = {
     "reads keys or their names": """
         randomkey keys scan clusterscan cluster|countkeysinslot
-        cluster|getkeysinslot kula.local kula.version""",
+        cluster|getkeysinslot kula.local kula.version ft.search ft.info""",
     "asks every worker, so it waits for the slow one's turn": "client|list",
     "changes or copies data": """
         flushdb flushall swapdb multi exec discard unwatch wait waitaof save
-        bgsave bgrewriteaof sync psync replconf kula.backup debug publish""",
+        bgsave bgrewriteaof sync psync replconf kula.backup debug publish
+        ft.create ft.dropindex""",
     "changes the connection": """
         quit reset readonly readwrite asking monitor subscribe psubscribe
         unsubscribe punsubscribe client|caching client|capa

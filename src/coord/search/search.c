@@ -10,6 +10,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/queue/client_order.h"
 #include "coord/scatter/primary_slots.h"
+#include "coord/scatter/reply_merge.h"
 #include "coord/search/page.h"
 #include "redis/command/search/definitions.h"
 #include "redis/command/search/search_reply.h"
@@ -368,33 +369,42 @@ delete_next(struct coord *coord, struct op *op, const struct cmd_call *call)
     return op_scatter(coord, op, parts);
 }
 
-/* Return an outcome unless every part has served its slots. */
+/* Return true if every part has done its work. */
+static bool
+is_whole(const struct coord *coord, const struct op *op)
+{
+    if (reply_merge_failed_part(op->parts) != NULL) return false;
+    if (op->search->stage == SEARCH_DELETING) return true;
+    for (uint32_t i = 0; i < op->parts->count; i++) {
+        if (op->parts->part[i].reply.data[0] != SEARCH_TAG) return false;
+    }
+    /* No node switches its co-location rules before this one holds keys. */
+    return !store_is_holding(coord->store) &&
+           op->switches == store_switches(coord->store);
+}
+
 static struct outcome
-check_round(struct coord *coord, struct op *op)
+repeat_or_fail(struct coord *coord, struct op *op)
 {
     struct search *search = op->search;
-    /* No node switches to other co-location rules before this one holds keys.
-     */
-    bool is_whole = !store_is_holding(coord->store) &&
-                    op->switches == store_switches(coord->store);
+    const struct part *failed = reply_merge_failed_part(op->parts);
     bool is_stale = false;
 
-    for (uint32_t i = 0; i < op->parts->count; i++) {
-        struct bytes reply = buf_bytes(&op->parts->part[i].reply);
+    if (failed != NULL) {
+        struct bytes error = buf_bytes(&failed->reply);
 
-        if (reply.size > 0 && reply.data[0] == '-') {
-            if (op_has(op, OP_HAS_RUN) && reply_is_quorum_error(reply))
-                return outcome_of(op, OUTCOME_FAILED);
-            op_set_reply(op, reply);
-            return outcome_of(op, OUTCOME_DONE);
-        }
-        is_stale |= bytes_equal(reply, SEARCH_STALE);
-        is_whole &= reply.size > 0 && reply.data[0] == SEARCH_TAG;
+        if (error.size == 0 ||
+            (op_has(op, OP_HAS_RUN) && reply_is_quorum_error(error)))
+            return outcome_of(op, OUTCOME_FAILED);
+        op_set_reply(op, error);
+        return outcome_of(op, OUTCOME_DONE);
     }
-    if (is_whole || search->stage == SEARCH_DELETING) return outcome_none();
+    for (uint32_t i = 0; i < op->parts->count; i++)
+        is_stale |=
+            bytes_equal(buf_bytes(&op->parts->part[i].reply), SEARCH_STALE);
     search->stage = SEARCH_IDLE;
     if (fails_too_long(coord, op)) return outcome_of(op, OUTCOME_FAILED);
-    /* Each query is answered with a whole catalog, so they become rare. */
+    /* A comparison can move whole catalogs, so they become rare. */
     if (is_stale && !coord_is_alone(coord) &&
         (search->failures & (search->failures - 1)) == 0)
         return catch_up(coord, op);
@@ -406,11 +416,10 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct op *op = routing->op;
     struct search *search = op->search;
-    struct outcome outcome = check_round(coord, op);
     size_t start = call->reply->out.used;
     const char *failure;
 
-    if (outcome.kind != OUTCOME_NONE) return outcome;
+    if (!is_whole(coord, op)) return repeat_or_fail(coord, op);
     op_extend_now(coord, op, 0);
     if (search->stage == SEARCH_PROBING) return catch_up(coord, op);
     if (search->stage == SEARCH_DELETING) {

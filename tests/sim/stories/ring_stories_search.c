@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-enum { DOCUMENTS = 200, FIRST = 100, SLOW_WORDS = 24, SOON_MS = 60 };
+enum { DOCUMENTS = 200, FIRST = 100, SLOW_WORDS = 120, SOON_MS = 60 };
 
 #define OK "+OK\r\n"
 #define ALL "*1\r\n:200\r\n"
@@ -40,13 +40,15 @@ with_documents(struct sim *sim)
     return sim;
 }
 
+/* The simulator gives a single node its turns only if it has a log. */
 static struct sim *
 nodes_with_documents(uint32_t nodes, uint64_t seed)
 {
-    return with_documents(nodes > 1
-                              ? ring_of(&SLOPPY, nodes, seed)
-                              : sim_new(&(struct sim_config){
-                                    .seed = seed, .nodes = 1, .workers = 2}));
+    return with_documents(
+        nodes > 1
+            ? ring_of(&SLOPPY, nodes, seed)
+            : sim_new(&(struct sim_config){
+                  .seed = seed, .nodes = 1, .workers = 2, .log = &QUICK}));
 }
 
 /* Append a search that matches every document, but reads each many times. */
@@ -127,18 +129,21 @@ CASE(search, a_thawed_primary_does_not_answer_from_old_keys)
     sim_free(sim);
 }
 
+/* Some sets have only one owner left, which acts for them. */
 CASE(search, without_a_quorum_only_the_search_fails)
 {
-    struct sim *sim = nodes_with_documents(3, 2);
-    uint32_t last = leader(sim, 3);
+    struct sim *sim = nodes_with_documents(5, 2);
+    uint32_t owners[3];
 
-    sim_crash(sim, (last + 1) % 3, true);
-    sim_crash(sim, (last + 2) % 3, true);
-    (void)sim_run_for(sim, 30000);
-    SAYS(sim, last, "DBSIZE", ":200\r\n");
-    SAYS(sim, last, "KEYS d:100", "*1\r\n$5\r\nd:100\r\n");
-    REFUSES(sim, last, "SCAN 0", "*2\r\n");
-    REFUSES(sim, last, COUNT, "-NOQUORUM");
+    owners_of(sim, 5, "d:100", owners);
+    sim_crash(sim, owners[1], true);
+    sim_crash(sim, owners[2], true);
+    (void)sim_run_for(sim, 10000);
+    SAYS(sim, owners[0], "DBSIZE", ":200\r\n");
+    SAYS(sim, owners[0], "KEYS d:100", "*1\r\n$5\r\nd:100\r\n");
+    SAYS(sim, owners[0], "SCAN 0 MATCH d:100 COUNT 9999",
+         "*2\r\n$1\r\n0\r\n*1\r\n$5\r\nd:100\r\n");
+    REFUSES(sim, owners[0], COUNT, "-NOQUORUM");
     sim_free(sim);
 }
 

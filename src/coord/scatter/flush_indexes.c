@@ -11,6 +11,7 @@ flush_indexes(struct coord *coord, struct op *op)
     if ((op->spec->route == CMD_ROUTE_FLUSH_DB && op->db != 0) ||
         !definitions_drop(coord->env, BYTES_LIT(""), &change))
         return outcome_of(op, OUTCOME_DONE);
+    op_set_step(coord, op, STEP_RETRY);
     op_set_step(coord, op, STEP_SEARCH);
     coord->search_effects->ask_peers(coord->effects.self, TOPIC_CATALOG_MERGE,
                                      buf_bytes(&change), op->id);

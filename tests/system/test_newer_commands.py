@@ -72,7 +72,7 @@ EVAL "return redis.call('MSETEX', 2, 'a', 1, 'b', 2, 'EX', 99)" 0 => 1
 SCRIPT LOAD "return 1" => e0e1f9fabfc9d4800c877a703b823ac0578ff8db
 SCRIPT SHOW e0e1f9fabfc9d4800c877a703b823ac0578ff8db => return 1
 MODULE LIST => [[name ReJSON ver 20600 path  args []] \
-[name bf ver 20600 path  args []]]
+[name bf ver 20600 path  args []] [name search ver 21020 path  args []]]
 CLIENT KILL MAXAGE 9999 NOT-NAME x => 0
 CLIENT LIST NOT-DB 16 => -NOT-DB number should be between 0 and 15
 BGSAVE CANCEL => -Background saving is currently not

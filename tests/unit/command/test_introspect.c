@@ -28,10 +28,11 @@ CASE(introspect, every_write_command_has_a_rule_for_keyspace_events)
     for (i = 0; i < cmd_count(); i++) {
         const struct cmd_spec *spec = cmd_at(i);
 
-        /* The commands that a script or MIGRATE runs have their own rules. */
+        /* The commands that a script, MIGRATE or FT.DROPINDEX runs have their
+         * own rules. */
         if ((spec->flags & (CMD_WRITE | CMD_INTERNAL)) != CMD_WRITE ||
             (spec->flags & CMD_NESTS) || strcmp(spec->group, "server") == 0 ||
-            strcmp(spec->group, "scripting") == 0)
+            strcmp(spec->group, "scripting") == 0 || spec->is_search)
             continue;
         cr_expect(notify_rules_has(spec), "%s", spec->name);
     }

@@ -46,20 +46,22 @@ const struct cmd_spec cmd_search_names_table[] = {
      .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_NO_MULTI,
      .is_search = true,
+     .level = FEATURE_LEVEL_12,
      .run = run_create,
      .acl = "slow search",
      .since = "1.0.0",
      .complexity = "O(N) for N indexes. The keys are read in the background.",
      .summary = "Defines an index on every node.",
-     .syntax = "index [ON <HASH | JSON>] [PREFIX count prefix [prefix ...]] "
-               "[STOPWORDS count [stopword [stopword ...]]] SCHEMA field "
-               "[field ...]"},
+     .syntax =
+         "name [ON <HASH | JSON>] [PREFIX count <prefix [prefix ...]>] "
+         "[STOPWORDS count [word [word ...]]] SCHEMA <field [field ...]>"},
     {.name = "ft._list",
      .group = "search",
      .args_min = 1,
      .args_max = 1,
      .flags = CMD_NOSCRIPT | CMD_NO_MULTI,
      .is_search = true,
+     .level = FEATURE_LEVEL_12,
      .run = run_list,
      .acl = "admin slow search",
      .since = "1.0.0",

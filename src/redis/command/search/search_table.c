@@ -17,33 +17,38 @@ leave_to_coordinator(struct cmd_call *call)
 /* clang-format off */
 const struct cmd_spec cmd_search_table[] = {
     {.name = "ft.search", .group = "search", .is_search = true,
+     .level = FEATURE_LEVEL_12,
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
      .run = leave_to_coordinator, .acl = "read search",
      .since = "1.0.0", .complexity = "O(N), N documents in the index",
      .summary = "Finds the documents of an index that match a query.",
-     .syntax = "index query [NOCONTENT] [VERBATIM] "
-               "[RETURN count field [field ...]] [SORTBY field [ASC | DESC]] "
-               "[LIMIT offset count] [PARAMS count name value [name value ...]] "
+     .syntax = "name query [NOCONTENT] [VERBATIM] "
+               "[RETURN count <field [field ...]>] [SORTBY field [ASC | DESC]] "
+               "[LIMIT offset count] "
+               "[PARAMS count <name value [name value ...]>] "
                "[TIMEOUT milliseconds] [DIALECT dialect]"},
     {.name = "ft.info", .group = "search", .is_search = true,
+     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 2,
      .flags = CMD_READONLY | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
      .run = leave_to_coordinator, .acl = "search",
      .since = "1.0.0", .complexity = "O(N), N documents in the index",
      .summary = "Describes an index, and counts its documents.",
-     .syntax = "index"},
+     .syntax = "name"},
     {.name = "ft.dropindex", .group = "search", .is_search = true,
+     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 3,
      .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
      .run = leave_to_coordinator, .acl = "write dangerous search",
      .since = "1.0.0", .complexity = "O(1), or O(N) to delete N documents",
      .summary = "Deletes an index, and with DD its documents.",
-     .syntax = "index [DD]"},
+     .syntax = "name [DD]"},
     {.name = "kula.search", .group = "server",
+     .level = FEATURE_LEVEL_12,
      .args_min = 5, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_SEARCH,
@@ -52,6 +57,7 @@ const struct cmd_spec cmd_search_table[] = {
      .summary = "FT.SEARCH on its way to a primary.",
      .syntax = "head index keys query [option ...]"},
     {.name = "kula.search_cancel", .group = "server",
+     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 2,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_SEARCH,

@@ -375,18 +375,3 @@ def test_indexes_of_redis_and_valkey_are_imported(start_redis, start_node):
     assert names(node) == ["expected", "redis", "valkey"]
     for name in "redis", "valkey":
         assert definition(node, name) == definition(node, "expected")
-
-
-@pytest.mark.ci
-def test_a_stop_waits_while_rows_are_built(start_ring):
-    ring = start_ring(3)
-    ring[0].call("EVAL", "for i = 1, 20000 do redis.call('HSET', '{d}' .. i,"
-                 " 't', string.rep('some running words ', 20)) end", 1, "{d}")
-    pipeline = ring[0].client().pipeline(transaction=False)
-    pipeline.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
-    _, verdict, info = pipeline.execute_command("KULA.SAFETOSTOP").info(
-        "search").execute()
-    if info["search_pending_slots"] > 0:  # unless a peer was slow to answer
-        assert "being indexed" in str(pairs(verdict)["reasons"])
-    wait_for(lambda: pairs(ring[0].call("KULA.SAFETOSTOP"))["safe"])
-    assert ring[0].info("search")["search_rows"] == 20000

@@ -5,6 +5,8 @@
 #include "sim/stories/steady_load.h"
 #include "sim/stories/story.h"
 
+#include <stdio.h>
+
 enum { PERMIT_MS = 20000, DETECTED_MS = 8000 };
 
 static const char RESERVE[] = "KULA.SAFETOSTOP RESERVE 20";
@@ -136,4 +138,37 @@ CASE(permit, a_sloppy_ring_keeps_enough_owners_for_an_election)
         cr_assert(not(says_safe(sim_call(sim, 0, "KULA.SAFETOSTOP"))));
         sim_free(sim);
     }
+}
+
+/* Only node 1 enables search, so only it builds rows. */
+CASE(permit, a_stop_waits_until_the_owners_have_their_rows)
+{
+    enum { DOCUMENTS = 300, INDEXES = 100 };
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+    char line[3100];
+
+    sim_set_setting(sim, SETTING_SEARCH, "no");
+    for (uint32_t i = 0; i < DOCUMENTS; i++) {
+        (void)snprintf(line, sizeof(line), "HSET d:%u t %03000u", i, i);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    SAYS(sim, 1, "CONFIG SET search yes", "+OK\r\n");
+    for (uint32_t i = 0; i < INDEXES; i++) {
+        (void)snprintf(line, sizeof(line),
+                       "FT.CREATE i%u STOPWORDS 1 w%u SCHEMA t TEXT", i, i);
+        SAYS(sim, 1, line, "+OK\r\n");
+    }
+    SAYS(sim, 1, "CONFIG SET search no", "+OK\r\n");
+    (void)sim_run_for(sim, 200);
+    cr_assert(says_safe(sim_call(sim, 1, "KULA.SAFETOSTOP")));
+
+    SAYS(sim, 1, "CONFIG SET search yes", "+OK\r\n");
+    (void)sim_run_for(sim, 200);
+    cr_assert(strstr(sim_call(sim, 1, "KULA.SAFETOSTOP"), "being indexed") !=
+              NULL);
+    cr_assert(not(says_safe(reserve(sim, 0))));
+    (void)sim_run_for(sim, PERMIT_MS);
+    cr_assert(strstr(sim_call(sim, 1, "INFO search"), "rows:30000\r") != NULL);
+    cr_assert(says_safe(reserve(sim, 0)));
+    sim_free(sim);
 }

@@ -24,6 +24,8 @@ enum {
     FEW_KEYS = 100,
     MANY_KEYS = 1000, /* so that searches pause */
     FULL_PAD_BYTES = 16000,
+    FULL_BYTES = 1024 * 1024,
+    LIMIT_MS = 50,
     SPILL_MS = 20,
     SHAKE_MS = 3000,  /* the longest interval of ordered_shake() */
     GOSSIP_MS = 1500, /* also its longest fault */
@@ -39,6 +41,7 @@ struct run {
     struct sim_log log;
     bool is_rough; /* faults overlap */
     bool has_tier;
+    uint64_t limited_lives[ORDERED_NODES_MAX];
     uint32_t wrong_node;
     int64_t wrong_by_ms;
 };
@@ -103,6 +106,24 @@ add_tier(struct run *run)
     }
     (void)ordered_settle(&run->world);
     keep_spilling(run);
+}
+
+/* A store that starts has no limit. */
+static void
+keep_limiting(void *context)
+{
+    struct run *run = context;
+    struct sim *sim = run->world.sim;
+
+    sim_at(sim, sim_now_ms(sim) + LIMIT_MS, keep_limiting, run);
+    for (uint32_t node = 0; node < run->world.nodes; node++) {
+        if (!sim_is_up(sim, node) ||
+            run->limited_lives[node] == sim_life(sim, node))
+            continue;
+        sim_finish_turns(sim, node);
+        store_limit(sim_store(sim, node), FULL_BYTES, POLICY_ALLKEYS_LRU);
+        run->limited_lives[node] = sim_life(sim, node);
+    }
 }
 
 static void
@@ -280,8 +301,8 @@ run_seed(struct run *run, uint64_t number, bool is_noisy)
     ordered_live(world, 0);
     if (run->has_tier) add_tier(run);
     if (history->may_evict) {
-        sim_set_setting(world->sim, SETTING_MAXMEMORY_POLICY, "allkeys-lru");
-        sim_set_setting(world->sim, SETTING_MAXMEMORY, "1mb");
+        sim_set_setting(world->sim, SETTING_MAXMEMORY, "16mb");
+        keep_limiting(run);
     }
     for (uint32_t i = 0; i < world->nodes; i++)
         sim_lease_clock(world->sim, i, sim_now_ms(world->sim),

@@ -99,8 +99,8 @@ end_search(struct search_client *client, struct bytes *rest)
     struct bytes reply = reply_take(rest);
     struct buf why = {0};
 
-    all->totals.searches++;
-    all->totals.refused += reply.data[0] == '-';
+    all->totals.searches += reply.data[0] != '-';
+    all->totals.refused += contains(reply, "-NOQUORUM");
     client->call.answered_ms = wall_ms(all);
     if (!judge_search(all, &client->call, client->is_excused, reply, &why))
         fail_search(all, client->node, &client->call, &why);
@@ -285,27 +285,36 @@ await_replies(struct search_clients *all, bool of_searches)
 /* ---- Definitions and flushes ---- */
 
 static void
-learn(struct search_clients *all, enum model_index index, uint32_t state)
+learn(struct search_clients *all, uint32_t indexes, enum known_state state)
 {
-    all->indexes[index] = (struct known_index){state, ++all->history.events};
+    for (uint32_t i = 0; i < MODEL_INDEXES; i++) {
+        if (indexes >> i & 1)
+            all->indexes[i] =
+                (struct known_index){state, ++all->history.events};
+    }
 }
 
-/* Return true if a member has acknowledged the command. */
+/* Return true if a member has acknowledged the command, which gives a state to
+ * the indexes whose bits are set. A disturbed node may not reach the others. */
 static bool
-administer(struct search_clients *all, const char *line)
+administer(struct search_clients *all, const char *line, uint32_t indexes,
+           enum known_state state)
 {
     struct ordered_world *world = all->world;
     uint32_t node = ordered_pick(world, world->members);
-    const char *reply =
-        is_in_ring(world->sim, node) ? sim_call(world->sim, node, line) : "";
+    const char *reply = "";
 
+    learn(all, indexes, INDEX_UNSURE);
+    if (is_in_ring(world->sim, node)) reply = sim_call(world->sim, node, line);
     if (world->is_noisy)
         printf("%lld: node %u: %.24s: %s\n", (long long)sim_now_ms(world->sim),
                node, line, reply);
-    if (strcmp(reply, "+OK\r\n") == 0) return true;
-    if (!(world->disturbed >> node & 1))
-        ordered_fail(world, "node %u: %.24s got %.80s", node, line, reply);
-    return false;
+    if (!(world->disturbed >> node & 1)) {
+        if (strcmp(reply, "+OK\r\n") != 0)
+            ordered_fail(world, "node %u: %.24s got %.80s", node, line, reply);
+        learn(all, indexes, state);
+    }
+    return strcmp(reply, "+OK\r\n") == 0;
 }
 
 static void
@@ -315,8 +324,16 @@ create(struct search_clients *all, enum model_index index)
 
     (void)snprintf(line, sizeof(line), "FT.CREATE %s %s",
                    model_index_name(index), model_index_definition(index));
-    learn(all, index, INDEX_UNSURE);
-    if (administer(all, line)) learn(all, index, INDEX_DEFINED);
+    (void)administer(all, line, 1U << index, INDEX_DEFINED);
+}
+
+static void
+create_some(struct search_clients *all)
+{
+    for (uint32_t index = 0; index < MODEL_INDEXES; index++) {
+        if (all->indexes[index].state == INDEX_ABSENT && roll(all, 3) != 0)
+            create(all, index);
+    }
 }
 
 static bool
@@ -326,10 +343,7 @@ drop(struct search_clients *all, enum model_index index, const char *option)
 
     (void)snprintf(line, sizeof(line), "FT.DROPINDEX %s%s",
                    model_index_name(index), option);
-    learn(all, index, INDEX_UNSURE);
-    if (!administer(all, line)) return false;
-    learn(all, index, INDEX_ABSENT);
-    return true;
+    return administer(all, line, 1U << index, INDEX_ABSENT);
 }
 
 static bool
@@ -338,12 +352,8 @@ flush(struct search_clients *all)
     static const char *const lines[] = {
         "FLUSHALL", "FLUSHDB ASYNC", "EVAL \"return redis.call('flushdb')\" 0"};
 
-    for (uint32_t i = 0; i < MODEL_INDEXES; i++)
-        learn(all, i, INDEX_UNSURE);
-    if (!administer(all, lines[roll(all, ARRAY_LEN(lines))])) return false;
-    for (uint32_t i = 0; i < MODEL_INDEXES; i++)
-        learn(all, i, INDEX_ABSENT);
-    return true;
+    return administer(all, lines[roll(all, ARRAY_LEN(lines))], UINT32_MAX,
+                      INDEX_ABSENT);
 }
 
 /* This is a write of every key, so none may have another. */
@@ -383,10 +393,7 @@ search_clients_administer(struct search_clients *all)
         (void)drop(all, index, "");
     }
     all->may_write = true;
-    for (index = 0; index < MODEL_INDEXES; index++) {
-        if (all->indexes[index].state == INDEX_ABSENT && roll(all, 3) == 0)
-            create(all, index);
-    }
+    create_some(all);
 }
 
 /* ---- A quiet ring ---- */
@@ -515,11 +522,11 @@ list_indexes(struct search_clients *all)
                  "FT._LIST");
 
     for (uint32_t i = 0; i < MODEL_INDEXES; i++) {
-        uint32_t state = strstr(names, model_index_name(i)) != NULL
-                             ? INDEX_DEFINED
-                             : INDEX_ABSENT;
+        enum known_state state = strstr(names, model_index_name(i)) != NULL
+                                     ? INDEX_DEFINED
+                                     : INDEX_ABSENT;
 
-        if (all->indexes[i].state == INDEX_UNSURE) learn(all, i, state);
+        if (all->indexes[i].state == INDEX_UNSURE) learn(all, 1U << i, state);
         if (all->indexes[i].state != state)
             ordered_fail(all->world, "FT._LIST is wrong about %s",
                          model_index_name(i));
@@ -535,7 +542,9 @@ search_clients_compare(struct search_clients *all)
     all->may_search = all->may_write = false;
     await_replies(all, true);
     if (!ordered_settle(world)) return;
+    world->disturbed = 0;
     list_indexes(all);
+    create_some(all);
     keys = read_keys(all);
     for (uint32_t i = 0; i < world->nodes * QUIET_SEARCHES; i++) {
         if (world->members >> i % world->nodes & 1)

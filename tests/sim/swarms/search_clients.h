@@ -25,9 +25,11 @@ struct search_client {
     struct buf input;
 };
 
+enum known_state { INDEX_ABSENT, INDEX_DEFINED, INDEX_UNSURE };
+
 /* What the clients have been told about an index. */
 struct known_index {
-    enum { INDEX_ABSENT, INDEX_DEFINED, INDEX_UNSURE } state;
+    enum known_state state;
     uint64_t since; /* an event of the history */
 };
 
@@ -53,7 +55,7 @@ void search_clients_start(struct search_clients *all);
 /* Create or drop an index, or flush. Searches go on meanwhile. */
 void search_clients_administer(struct search_clients *all);
 /* Stop the clients. Then read every key, and check that searches through all
- * members equal a walk over those values. The ring must have settled. */
+ * members equal a walk over those values. No fault may be left. */
 void search_clients_compare(struct search_clients *all);
 /* Do not run the simulation afterwards. */
 void search_clients_end(struct search_clients *all);

@@ -165,6 +165,7 @@ split(struct run *run, uint32_t node)
     world->disturbed |= side;
     for (uint32_t left = 30 + roll(run, 40); left > 0; left--) {
         sim_partition(world->sim, side, ~side & 255); /* a shake heals it */
+        if (left == 10) search_clients_administer(&run->clients);
         (void)sim_run_for(world->sim, 100);
     }
     sim_heal(world->sim);
@@ -234,7 +235,6 @@ run_event(struct run *run)
     clients->may_search = false;
     (void)sim_run_for(world->sim, run->is_rough ? SHAKE_MS : GOSSIP_MS);
     search_clients_compare(clients);
-    world->disturbed = 0;
 }
 
 /* ---- A seed ---- */
@@ -338,7 +338,7 @@ main(int argc, char **argv)
             run.world.failure[0] ? run.world.failure : "memory leaks", running);
         totals = run.clients.totals;
     }
-    printf("%llu searches beside %llu writes; %llu were refused, and %llu "
+    printf("%llu searches beside %llu writes; %llu more got NOQUORUM, and %llu "
            "writes had an unknown outcome; %llu searches at rest; %llu copies "
            "were evicted, and %llu went to disk\n",
            (unsigned long long)totals.searches,

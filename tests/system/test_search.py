@@ -135,7 +135,7 @@ def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
         if event:
             event()
     wait_for(lambda: ring[4].info("everything")["search_rows"] > 0)
-    wait_for(lambda: clients[0].ft("cache").search("*").total
+    wait_for(lambda: int(clients[0].ft("cache").info()["num_docs"])
              == clients[0].dbsize() > 0)
     medians = [statistics.median(samples) for samples in periods]
     peak = max(map(max, periods))

@@ -69,9 +69,15 @@ judge_search(const struct search_clients *all, const struct search_call *call,
     bool is_known = index->since < call->sent.event;
 
     if (reply.data[0] != '-') {
-        if (is_excused || !is_known || index->state != INDEX_ABSENT)
-            return history_judge(&all->history, call, reply, why);
-        buf_must_printf(why, "a dropped index answers");
+        if (!is_excused && is_known && index->state == INDEX_ABSENT) {
+            buf_must_printf(why, "a dropped index answers");
+        } else if (history_judge(&all->history, call, reply, why)) {
+            return true;
+        } else if (all->world->is_noisy) {
+            history_dump(&all->history, call);
+            printf("the reply at %lld:\n", (long long)call->answered_ms);
+            (void)fwrite(reply.data, 1, reply.size, stdout);
+        }
         return false;
     }
     buf_must_printf(why, "%.*s", (int)min_u64(reply.size - 2, 70), reply.data);
@@ -470,6 +476,8 @@ read_keys(struct search_clients *all)
             ordered_fail(all->world, "node %u reads a wrong value of key %u",
                          node, key);
     }
+    /* What that node has found expired may still be alive on another. */
+    (void)sim_run_for(all->world->sim, EXPIRY_SLACK_MS);
     return count;
 }
 
@@ -544,8 +552,8 @@ search_clients_compare(struct search_clients *all)
     if (!ordered_settle(world)) return;
     world->disturbed = 0;
     list_indexes(all);
-    create_some(all);
     keys = read_keys(all);
+    create_some(all);
     for (uint32_t i = 0; i < world->nodes * QUIET_SEARCHES; i++) {
         if (world->members >> i % world->nodes & 1)
             compare_one(all, i % world->nodes, &keys);

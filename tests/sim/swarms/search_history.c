@@ -4,10 +4,8 @@
 #include "sim/sim.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
-
-/* A node's time is within clock-skew-max-ms and its offset of the world's. */
-enum { SLACK_MS = 700 };
 
 #define PRESENT UINT64_MAX
 
@@ -74,13 +72,13 @@ add_doc(struct buf *docs, const struct doc *doc)
 static bool
 may_live(int64_t expire_ms, int64_t from_ms)
 {
-    return expire_ms == 0 || from_ms < expire_ms + SLACK_MS;
+    return expire_ms == 0 || from_ms < expire_ms + EXPIRY_SLACK_MS;
 }
 
 static bool
 may_expire(int64_t expire_ms, int64_t to_ms)
 {
-    return expire_ms != 0 && to_ms > expire_ms - SLACK_MS;
+    return expire_ms != 0 && to_ms > expire_ms - EXPIRY_SLACK_MS;
 }
 
 /* Add what expiry and eviction may make of a value between two times. */
@@ -431,4 +429,26 @@ history_judge(const struct search_history *history,
     mem_free(trial.keys);
     buf_deinit(&trial.docs);
     return is_right;
+}
+
+void
+history_dump(const struct search_history *history,
+             const struct search_call *call)
+{
+    struct buf docs = {0};
+
+    for (uint32_t key = 0; key < history->key_count; key++) {
+        list_seen(history, &docs, call, key);
+        for (size_t at = 0; at < docs.used; at += sizeof(struct doc)) {
+            const struct doc *doc = (const void *)(docs.data + at);
+
+            printf("key %u%s: type %d, tag %s, n %s, v %s, expiry %lld and "
+                   "%lld, text %s\n",
+                   key, model_matches(&call->query, key, doc) ? " matches" : "",
+                   doc->type, doc->tag, doc->n, doc->v,
+                   (long long)doc->expire_ms, (long long)doc->tag_expire_ms,
+                   doc->text);
+        }
+    }
+    buf_deinit(&docs);
 }

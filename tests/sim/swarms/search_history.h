@@ -10,6 +10,9 @@
 
 #include "sim/swarms/search_model.h"
 
+/* A node's time is within clock-skew-max-ms and its offset of the world's. */
+enum { EXPIRY_SLACK_MS = 700 };
+
 /* A moment, both as a count of the history's events and in Unix time. */
 struct moment {
     uint64_t event;
@@ -60,6 +63,9 @@ bool history_read(struct search_history *history, uint32_t key,
 bool history_judge(const struct search_history *history,
                    const struct search_call *call, struct bytes reply,
                    struct buf *why);
+/* Print the values that the search may have seen. */
+void history_dump(const struct search_history *history,
+                  const struct search_call *call);
 
 /* Take the first RESP2 reply off `rest`. */
 struct bytes reply_take(struct bytes *rest);

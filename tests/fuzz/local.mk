@@ -478,6 +478,20 @@ tests_fuzz_fuzz_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 tests_fuzz_fuzz_scan_ahead_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_search_page
+tests_fuzz_replay_search_page_SOURCES = \
+	tests/fuzz/fuzz_search_page.c \
+	tests/fuzz/replay.c
+tests_fuzz_replay_search_page_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_search_page_LDADD = $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_search_page
+tests_fuzz_fuzz_search_page_SOURCES = tests/fuzz/fuzz_search_page.c
+tests_fuzz_fuzz_search_page_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_search_page_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_search_page_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 ring_file_editors = src/ctl/setup/directive.o src/ctl/setup/password.o
 check_PROGRAMS += tests/fuzz/replay_ring_file
 tests_fuzz_replay_ring_file_SOURCES = \

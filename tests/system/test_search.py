@@ -11,7 +11,9 @@ import redis
 from redis.commands.search.field import NumericField, TagField, TextField
 from redis.commands.search.query import Query
 
-from harness import wait_for
+import resp
+from harness import TIMEOUT, wait_for
+from ports import free_port
 
 CACHE_SECONDS = 600 if os.environ.get("KULA_LONG") else 20
 DIMENSIONS, MAXMEMORY = 1536, 48 << 20
@@ -78,6 +80,23 @@ def test_every_node_finds_the_last_write(common_ring):
     assert clients[2].dbsize() == 0
     with pytest.raises(redis.ResponseError, match="no such index"):
         clients[3].ft("books").search("*")
+
+
+def test_a_cluster_client_searches_the_whole_ring(make_ring):
+    ring = make_ring(3)
+    for node in ring:
+        node.cluster_port = free_port()
+        node.options += ["--cluster-client-port", node.cluster_port]
+        node.start(wait=False)
+    ring.wait_healthy()
+    ring[0].call("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+    for number in range(30):
+        ring[0].call("HSET", number, "n", number)
+    for node in ring:
+        address = node.host, node.cluster_port
+        with resp.Client(resp.connect(address, TIMEOUT)) as client:
+            assert client(*"FT.SEARCH i * NOCONTENT SORTBY n LIMIT 28 5"
+                          .split()) == [":30", b"28", b"29"]
 
 
 def test_a_search_keeps_its_place_in_a_pipeline(start_node):

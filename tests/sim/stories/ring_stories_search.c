@@ -168,6 +168,35 @@ CASE(search, the_proof_does_not_wait_for_another_data_centre)
     sim_free(sim);
 }
 
+/* A node that has committed in two sets before replies to EXEC before it has
+ * finished in the set with the smaller share. */
+CASE(search, it_sees_a_transaction_that_has_not_finished_everywhere)
+{
+    struct sim *sim = nodes_with_documents(6, 16);
+
+    for (uint32_t i = FIRST; i < FIRST + 24; i++) {
+        char line[128], key[16];
+        uint32_t far;
+
+        (void)snprintf(key, sizeof(key), "d:%u", FIRST + i % 8);
+        far = primary_of(sim, 0, 6, key);
+        if (far == 0) continue;
+        sim_slow(sim, 0, far, 40);
+        (void)snprintf(line, sizeof(line),
+                       "MULTI\r\nINCR a-key-with-a-rather-long-name\r\nHSET %s "
+                       "n -%u\r\nEXEC\r\n",
+                       key, i);
+        sim_say(sim, 0, 0, line);
+        cr_assert(strchr(sim_hear(sim, 0, 0, 4), '-') == NULL);
+        (void)snprintf(line, sizeof(line),
+                       "FT.SEARCH i \"@n:[-%u -%u]\" LIMIT 0 0", i, i);
+        SAYS(sim, far, line, "*1\r\n:1\r\n");
+        sim_slow(sim, 0, far, 1);
+        (void)sim_run_for(sim, 300);
+    }
+    sim_free(sim);
+}
+
 /* ---- during a pause ---- */
 
 CASE(search, a_search_keeps_its_place_and_outlasts_the_timeout)

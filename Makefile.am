@@ -155,6 +155,7 @@ include tests/unit/log/local.mk
 include tests/unit/object/local.mk
 include tests/unit/types/local.mk
 include tests/unit/query/local.mk
+include tests/unit/index/local.mk
 include tests/unit/rdb/local.mk
 include tests/unit/store/local.mk
 include tests/unit/persist/local.mk

@@ -292,6 +292,8 @@ def test_transfer_and_event_appear(make_ring, page):
     new.options += ["--node-name", "new"]
     new.start()
     page.wait_text("#events", "new joined the ring")
+    page.driver.refresh()  # the page has now never seen "last" as a member
+    page.wait_text("#events", "last is no longer a member")
 
 
 def test_names_stay_text(make_node, page):

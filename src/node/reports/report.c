@@ -224,10 +224,16 @@ has_departed(const struct report *report, const struct member_view *view)
            (report->shares == NULL || report->shares[view->number].owned == 0);
 }
 
+/* See REPORT_BRIEF_STATUS. */
+static bool
+is_brief(const struct report *report)
+{
+    return report->call->arg_count > 1;
+}
+
 static void
 put_nodes(struct report *report)
 {
-    bool is_brief = report->call->arg_count > 1; /* REPORT_BRIEF_STATUS */
     size_t place = reply_defer(report->reply);
     struct member_view view;
     char id[NODE_ID_HEX];
@@ -242,11 +248,39 @@ put_nodes(struct report *report)
     for (uint32_t i = 0; members_at(ring_members(report->ring), i, &view);
          i++) {
         if (has_departed(report, &view)) continue;
-        if (is_brief && !view.is_self && view.health == MEMBER_UP &&
+        if (is_brief(report) && !view.is_self && view.health == MEMBER_UP &&
             is_reachable(report, &view))
             continue;
         node_id_hex(&view.id, id);
         put_member(report, &view, id);
+        count++;
+    }
+    lock_drop(ring_lock(report->ring));
+    reply_set_array(report->reply, place, count);
+}
+
+/* Events still mention departed members by number, and the console names them.
+ */
+static void
+put_removed_names(struct report *report)
+{
+    struct member_view view;
+    uint32_t count = 0;
+    size_t place;
+
+    if (report->ring == NULL || is_brief(report)) {
+        reply_array(report->reply, 0);
+        return;
+    }
+    place = reply_defer(report->reply);
+    lock_take(ring_lock(report->ring));
+    for (uint32_t i = 0; members_at(ring_members(report->ring), i, &view);
+         i++) {
+        if (view.health != MEMBER_REMOVED || view.extras->name[0] == '\0')
+            continue;
+        reply_map(report->reply, 2);
+        put_int(report, "number", view.number);
+        put_text(report, "name", view.extras->name);
         count++;
     }
     lock_drop(ring_lock(report->ring));
@@ -567,7 +601,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 27 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 28 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -609,6 +643,8 @@ put_status(struct report *report)
     reply_bulk_str(report->reply, "notes");
     findings_reply_notes(report->node, report->reply);
     put_text(report, "refusal_code", finding_refusal_name(refusal.code));
+    reply_bulk_str(report->reply, "removed_names");
+    put_removed_names(report);
 }
 
 void

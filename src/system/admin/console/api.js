@@ -36,6 +36,7 @@
  * @property {number} pending
  * @property {string} refuses_writes
  * @property {Member[]} nodes
+ * @property {{number: number, name: string}[]} removed_names
  * @property {Finding[]} findings
  *
  * @typedef {{kind: string, text: string, command: string}} Finding

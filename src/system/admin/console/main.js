@@ -147,7 +147,7 @@ async function updateOverview() {
         historyAt = performance.now();
         charts.setHistory((await get("history")).history);
     }
-    learnNames(status.nodes);
+    learnNames([...status.removed_names, ...status.nodes]);
     nodes = model.nodesOf(overview, nodes);
     updatedAt = Date.now();
     showHeader(overview);

@@ -10,7 +10,7 @@ const NODE_LIST = /\bnode (\d+(?:, \d+(?=[,:]| \(|$))*)/g;
 /** @type {Map<number, string>} */
 let names = new Map();
 
-/** @param {import("./api.js").Member[]} members Including removed ones. */
+/** @param {{number: number, name: string}[]} members Including removed ones. */
 export function learnNames(members) {
     const named = members.filter(({name, number}) => name && number > 0);
 

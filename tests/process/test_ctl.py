@@ -591,7 +591,10 @@ def test_ring():
     code, out, _ = ctl("-p", nodes[0].port, "status")
     check(code == 1 and f"({dead}) is DOWN" in out.splitlines()[0],
           "the verdict says so", out)
-    check("under 2 stricter prefix rules, at worst on all keys" in out and
+    # "session:" needs three copies; "page:" keeps each value on one node.
+    check("\nWrites fail on all keys under 1 stricter prefix rule." in out and
+          "\nValues are missing for " in out and
+          " under 1 prefix rule with fewer copies." in out and
           "\nNo other command fails, but all keys" in out and
           "\nRestart node " in out, "consequence and remedy", out)
     code, report = ctl_json("-p", nodes[0].port, "hints")

@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from fake_clock import FakeClock
-from harness import TIMEOUT, wait_for
+from harness import TIMEOUT, pairs, wait_for
 from ports import free_port
 from private_hosts import hosts_preload
 from test_tls import certify
@@ -98,7 +98,7 @@ def test_a_plain_bus_beside_tls_clients(make_ring, authority, tmp_path,
         node.start(wait=False, env=env)
 
     def notes():
-        return str(ring[0].call("KULA.STATUS")[-1])
+        return str(pairs(ring[0].call("KULA.STATUS"))["notes"])
 
     wait_for(lambda: ring[0].info("tls")["bus_links_plain"] > 0,
              errors=redis.ConnectionError)

@@ -184,7 +184,7 @@ check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 # What tests/sim/check-bugs compiles and links with.
 print-bug-commands:
 	@echo '$(CC) $(tests_sim_$(SWARM)_CPPFLAGS) $(CPPFLAGS) $(AM_CFLAGS) $(CFLAGS)'
-	@echo '$(CCLD) $(AM_CFLAGS) $(CFLAGS) $(AM_LDFLAGS) $(LDFLAGS)'
+	@echo '$(CCLD) $(AM_CFLAGS) $(CFLAGS) $(or $(tests_sim_$(SWARM)_LDFLAGS),$(AM_LDFLAGS)) $(LDFLAGS)'
 	@echo '$(tests_sim_$(SWARM)_OBJECTS)'
 	@echo '$(tests_sim_$(SWARM)_LDADD) $(LIBS)'
 .PHONY: print-bug-commands
@@ -230,9 +230,12 @@ tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/search_swarm
 tests_sim_search_swarm_SOURCES = tests/sim/swarms/search_swarm.c \
 	tests/sim/swarms/search_clients.c tests/sim/swarms/search_history.c \
-	tests/sim/swarms/search_model.c tests/sim/ordered_world.c \
+	tests/sim/swarms/search_model.c tests/sim/swarms/search_pauses.c \
+	tests/sim/ordered_world.c \
 	tests/sim/ordered_faults.c tests/sim/ordered_crashes.c
 tests_sim_search_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_search_swarm_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=scan_step,--wrap=indexes_follow
 tests_sim_search_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/lease_swarm
 tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \

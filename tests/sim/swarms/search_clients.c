@@ -182,6 +182,14 @@ begin_write(struct search_client *client, struct buf *out)
     struct model_write write = model_any_write(rng_of(all), wall_ms(all));
     size_t from = out->used;
 
+    if (client->expiring_key != NO_KEY && roll(all, 3) == 0) {
+        key = client->expiring_key;
+        write.kind = WRITE_PERSIST;
+        write.values.expire_ms = 0;
+    }
+    client->expiring_key =
+        write.kind == WRITE_EXPIRE || write.values.expire_ms != 0 ? key
+                                                                  : NO_KEY;
     if (all->history.keys[key].has_open_write) return;
     history_open_write(&all->history, key, &write, wall_ms(all));
     model_print_write(out, key, &write, all->pad_bytes, rng_of(all));
@@ -596,6 +604,7 @@ search_clients_start(struct search_clients *all)
     for (uint32_t i = 0; i < world->nodes * SEARCH_CLIENTS_EACH; i++) {
         all->each[i].all = all;
         all->each[i].node = i % world->nodes;
+        all->each[i].expiring_key = NO_KEY;
         step(&all->each[i]);
     }
 }

@@ -20,6 +20,7 @@ struct search_client {
     bool is_excused; /* from errors, since its node was disturbed */
     bool has_search;
     uint32_t replies, write_replies; /* awaited; in all, and of the write */
+    uint32_t expiring_key; /* its last write gave it a TTL; or NO_KEY */
     int64_t sent_ms;
     struct search_call call;
     struct buf input;

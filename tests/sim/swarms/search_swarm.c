@@ -11,6 +11,7 @@
 #include "sim/past.h"
 #include "sim/rule_fault.h"
 #include "sim/swarms/search_clients.h"
+#include "sim/swarms/search_pauses.h"
 #include "storage/store/lookup.h"
 #include "storage/store/tier.h"
 #include "support/plain.h"
@@ -22,7 +23,7 @@ enum {
     DEFAULT_SEEDS = 4,
     EVENTS = 4,
     FEW_KEYS = 100,
-    MANY_KEYS = 1000, /* so that searches pause */
+    MANY_KEYS = 500, /* for several blocks of rows */
     FULL_PAD_BYTES = 16000,
     FULL_BYTES = 1024 * 1024,
     LIMIT_MS = 50,
@@ -308,10 +309,12 @@ run_seed(struct run *run, uint64_t number, bool is_noisy)
         sim_lease_clock(world->sim, i, sim_now_ms(world->sim),
                         ((int64_t)roll(run, 3) - 1) * DRIFT_PPM);
     run->clients.world = world;
+    search_pause_randomly(seed % 3 != 0 ? world->sim : NULL);
     search_clients_start(&run->clients);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++)
         run_event(run);
     count_evictions(run);
+    search_pause_randomly(NULL);
     sim_free(world->sim);
     search_clients_end(&run->clients);
 }

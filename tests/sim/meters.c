@@ -10,13 +10,33 @@
 
 enum { SAMPLE_MS = 20, PROGRAM_BYTES = 24 << 20 };
 
-/* Return what the log's files leave of the file system. */
+/* A snapshot's files are hard links to segments. */
+static struct snapshot_space
+snapshot_space(const struct disk *disk)
+{
+    struct snapshot_space space = {0};
+
+    for (uint32_t i = 0; disk->snapshot != NULL && i < disk->snapshot->count;
+         i++) {
+        const struct disk_file *file = &disk->snapshot->files[i];
+
+        if (disk->count > 0 && file->id >= disk->files[0].id) {
+            space.shared += file->bytes;
+        } else {
+            space.own += file->bytes;
+        }
+    }
+    return space;
+}
+
+/* Return what the log and its snapshot leave of the file system. */
 static uint64_t
 unlogged_bytes(const struct sim_meters *meters, uint32_t node)
 {
     const struct disk *disk = sim_disk(meters->sim, node);
     uint64_t bytes = meters->nodes[node].file_system_bytes;
 
+    bytes -= min_u64(bytes, snapshot_space(disk).own);
     for (uint32_t i = 0; i < disk->count; i++)
         bytes -= min_u64(bytes, disk->files[i].bytes);
     return bytes;
@@ -44,14 +64,17 @@ measure_disk(struct sim_meters *meters, uint32_t node)
 {
     struct sim_meter *meter = &meters->nodes[node];
     struct sim *sim = meters->sim;
+    struct snapshot_space snapshot;
 
     if (sim_log(sim, node) == NULL || meter->file_system_bytes == 0) return;
+    snapshot = snapshot_space(sim_disk(sim, node));
     sim_disk(sim, node)->room_bytes =
-        meter->file_system_bytes - meter->other_bytes;
+        meter->file_system_bytes - meter->other_bytes - snapshot.own;
     if (sim->now_ms < meter->disk_due_ms && meter->life == sim_life(sim, node))
         return;
     meter->life = sim_life(sim, node);
     meter->disk_due_ms = sim->now_ms + LOG_SPACE_MS;
+    log_note_snapshot(sim_log(sim, node), snapshot);
     log_note_free(sim_log(sim, node), sim_meters_free_bytes(meters, node),
                   meter->file_system_bytes);
 }

@@ -5,6 +5,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "base/err.h"
 #include "cluster/replication/host/sets.h"
 #include "sim/trouble_world.h"
 #include "storage/store/tier.h"
@@ -215,6 +216,74 @@ FULL_CASE(trouble_disk, other_files_leave_a_tier_half_of_its_size)
     /* Compaction's reserve does not shrink with the tier. */
     cr_expect(gt(u64, keys_of(world, 0), keys * 3 / 10));
     trouble_world_end(world);
+}
+
+/* Start one node, and save so many pages. */
+static void
+begin_with_snapshot(struct trouble_world *world, struct trouble_config config,
+                    uint32_t pages)
+{
+    config.nodes = 1;
+    trouble_world_start(world, &config);
+    trouble_world_fill(world, 0, pages);
+    cr_assert(eq(int, log_snapshot(sim_log(world->sim, 0)), ERR_OK));
+    (void)sim_run_for(world->sim, 2 * SECOND_MS);
+}
+
+/* Write as fast as the node allows, until the log has none of the snapshot's
+ * segments. */
+static void
+outlast_snapshot(struct trouble_world *world, uint32_t pages)
+{
+    const struct disk *disk = sim_disk(world->sim, 0);
+    uint64_t last_id = disk->snapshot->files[disk->snapshot->count - 1].id;
+
+    world->writer.prefix = "later:";
+    world->writer.longest_ms = 0;
+    trouble_world_write(world, 0, world->writer.window, pages);
+    for (int i = 0; i < 300 && disk->files[0].id <= last_id; i++)
+        (void)sim_run_for(world->sim, 100);
+    (void)sim_run_for(world->sim, SECOND_MS);
+    cr_expect(gt(u64, disk->files[0].id, last_id));
+    expect_no_trouble(world);
+    cr_expect(lt(i64, world->writer.longest_ms, 5 * SECOND_MS));
+}
+
+CASE(trouble_disk, writers_wait_for_slow_compaction_of_a_snapshot)
+{
+    struct trouble_world world;
+
+    begin_with_snapshot(&world, CACHE, 4000);
+    world.log.task_most_ms = 10;
+    outlast_snapshot(&world, UINT32_MAX);
+    trouble_world_end(&world);
+}
+
+CASE(trouble_disk, compaction_has_space_to_copy_a_live_snapshot)
+{
+    struct trouble_config config = CACHE;
+    struct trouble_world world;
+
+    config.memory = NULL;
+    begin_with_snapshot(&world, config, 4500);
+    outlast_snapshot(&world, 10);
+    cr_expect(eq(u64, keys_of(&world, 0), 4500 + 10));
+    trouble_world_end(&world);
+}
+
+CASE(trouble_disk, a_snapshot_too_large_to_copy_leaves_the_rest_to_writes)
+{
+    struct trouble_config config = CACHE;
+    struct trouble_world world;
+
+    config.memory = NULL;
+    begin_with_snapshot(&world, config, 7500);
+    trouble_world_write(&world, 0, 10, 10);
+    (void)sim_run_for(world.sim, 3 * SECOND_MS);
+    trouble_world_drain(&world);
+    (void)sim_run_for(world.sim, 5 * SECOND_MS);
+    expect_no_trouble(&world);
+    trouble_world_end(&world);
 }
 
 /* Write pages, and return the fewest keys that the ring had meanwhile. */

@@ -10,7 +10,8 @@ import redis
 
 from admin_port import AdminPort
 from harness import pairs, wait_for
-from releases import finalize, found_at_level, restore
+from production_ring import production_ring
+from releases import LATEST, finalize, found_at_level, old_server, restore
 from test_follow import follow  # noqa: F401
 
 BOOKS = ("ON JSON PREFIX 2 book: b: STOPWORDS 1 le NOFREQS SCORE 0.5 SCHEMA"
@@ -120,6 +121,36 @@ def test_new_members_follow_an_upgraded_ring(make_ring):
     assert not any(map(has_search, ring))
     set_search(ring[1], "yes")
     wait_for(lambda: all(map(has_search, ring)))
+
+
+@pytest.mark.full
+def test_an_index_does_not_reach_the_last_release(make_node):
+    """An empty node founds a ring, and then yields to one of that release."""
+    old = make_node(server=old_server(LATEST)).start()
+    old.call("SET", "key", 1)
+    new = make_node().start()
+    new.call("FT.CREATE", "my-index", *TAGS)
+    new.stop()
+    new.options += ["--ring-seeds", f"127.0.0.1:{old.bus_port}"]
+    new.start()
+    wait_for(lambda: new.call("GET", "key") == "1")
+    new.call("ACL", "SETUSER", "ann", "+@search")
+    wait_for(lambda: "ann" in old.call("ACL", "USERS"))
+    assert not has_search(new)
+    for node in old, new:
+        assert b"my-index" not in (node.dir / "kula.catalog").read_bytes()
+
+
+@pytest.mark.ci
+def test_the_guides_user_can_use_indexes(tmp_path):
+    with production_ring(tmp_path) as ring:
+        call = ring.start()[1].app().execute_command
+        call("FT.CREATE", "tags", *TAGS)
+        call("HSET", "d:1", "t", "a")
+        assert call("FT._LIST") == ["tags"]
+        assert pairs(call("FT.INFO", "tags"))["num_docs"] == 1
+        assert call("FT.SEARCH", "tags", "*", "NOCONTENT") == [1, "d:1"]
+        assert call("FT.DROPINDEX", "tags", "DD") and not call("DBSIZE")
 
 
 FLUSHES = [

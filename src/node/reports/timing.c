@@ -1,6 +1,5 @@
 #include "node/reports/timing.h"
 
-#include "cluster/replication/host/sets.h"
 #include "coord/waits.h"
 #include "node/links/bus.h"
 #include "node/links/round_trips.h"
@@ -103,9 +102,6 @@ timing_confirm_time(struct worker *worker, int64_t elapsed_ms,
     if (latest_ms == 0 && *confirmed_ms > 0)
         latest_ms = *confirmed_ms + elapsed_ms;
     *confirmed_ms = latest_ms;
-    if (bus->peer_count > 0 &&
-        sets_status(ring_sets(ring))->confirmed_ms < latest_ms)
-        latest_ms = sets_status(ring_sets(ring))->confirmed_ms;
     store_confirm_time(worker_shared(worker)->store, latest_ms);
 }
 

@@ -78,6 +78,15 @@ order_may_drop(const struct store *store, uint32_t slot)
     return order == NULL || order->may_drop(order->self, slot);
 }
 
+/* Return a negative time if the slot's expired fields must all stay. */
+static inline int64_t
+order_confirmed_ms(const struct store *store, uint32_t slot)
+{
+    const struct store_order *order = order_of_store(store);
+
+    return order != NULL ? order->confirmed_ms(order->self, slot) : INT64_MAX;
+}
+
 static inline void
 order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
                    enum store_drop why)

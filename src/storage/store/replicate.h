@@ -177,8 +177,10 @@ struct store_order {
     void (*visited)(void *self);
     /* An executing write is about to append to the commit log. */
     void (*logging)(void *self);
-    /* These two run with the slot locked. */
+    /* These three run with the slot locked. */
     bool (*may_drop)(void *self, uint32_t slot);
+    /* No command will run on this copy of the slot with an earlier time. */
+    int64_t (*confirmed_ms)(void *self, uint32_t slot);
     void (*dropped)(void *self, uint32_t slot, uint64_t hash,
                     enum store_drop why);
     void (*end)(void *self);

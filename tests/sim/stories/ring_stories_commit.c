@@ -313,6 +313,98 @@ CASE(ring_commit, a_locked_hash_keeps_its_expiring_fields)
     sim_free(scene.sim);
 }
 
+enum {
+    FIELD_TTL_MS = 12000,
+    STABLE_MS = 130 * 1000, /* until past outages no longer cause probation */
+};
+
+static const char PERSIST_BOTH[] = "HPERSIST {?}h FIELDS 1 f\r\nPERSIST {?}n";
+
+static struct scene
+scene_with_expiring_field(const struct sim_log *log)
+{
+    struct scene scene = scene_of(log);
+
+    SAYS(scene.sim, 0, with_b(&scene, "SET {?}n 1 PX 12000"), "+OK\r\n");
+    SAYS(scene.sim, 0, with_b(&scene, "HSET {?}h f 1 g 2"), ":2\r\n");
+    SAYS(scene.sim, 0, with_b(&scene, "HPEXPIRE {?}h 12000 FIELDS 1 f"),
+         "*1\r\n:1\r\n");
+    (void)sim_run_for(scene.sim, 100);
+    return scene;
+}
+
+static void
+cut_off(const struct scene *scene, uint32_t mask)
+{
+    sim_partition(scene->sim, mask, ((1U << NODES) - 1) & ~mask);
+}
+
+/* The field expires while follower i is away. It returns while the transaction
+ * is still stuck, and later has to run the HPERSIST on its own copy. */
+static void
+field_outlasts_return(const struct scene *scene, uint32_t i)
+{
+    uint32_t other = scene->b[3 - i];
+
+    (void)sim_run_for(scene->sim, FIELD_TTL_MS);
+    sim_heal(scene->sim);
+    cut_off(scene, 1U << scene->a[0] | 1U << scene->a[1]);
+    (void)sim_run_for(scene->sim, STABLE_MS);
+    /* The other follower falls behind, and so cannot be elected. */
+    sim_cut(scene->sim, scene->b[0], other, true);
+    SAYS(scene->sim, scene->b[0], with_b(scene, "SET {?}other 2"), "+OK\r\n");
+    sim_crash(scene->sim, scene->b[0], true);
+    sim_reset_between(scene->sim, scene->b[0], other);
+    sim_heal(scene->sim);
+    (void)sim_run_for(scene->sim, STUCK_MS);
+    SAYS(scene->sim, other, with_b(scene, "HGET {?}h f"), "$1\r\n1\r\n");
+    SAYS(scene->sim, other, with_b(scene, "GET {?}n"), "$1\r\n1\r\n");
+    sim_free(scene->sim);
+}
+
+/* An empty copy knows of no prepare until its repair begins. */
+CASE(ring_commit, a_refilled_copy_keeps_the_expiring_fields_of_a_locked_hash)
+{
+    for (uint32_t i = 1; i < 3; i++) {
+        struct scene scene = scene_with_expiring_field(NULL);
+        uint32_t follower = 1U << scene.b[i];
+
+        get_stuck(&scene, PERSIST_BOTH);
+        sim_crash(scene.sim, scene.b[i], false);
+        sim_partition(scene.sim, follower, mask_of(scene.b) & ~follower);
+        sim_start(scene.sim, scene.b[i]);
+        field_outlasts_return(&scene, i);
+    }
+}
+
+/* The fork knows of no prepare, and repair compares only the hash's version. */
+CASE(ring_commit, a_fork_keeps_the_expiring_fields_of_a_locked_hash)
+{
+    for (uint32_t i = 1; i < 3; i++) {
+        struct scene scene = scene_with_expiring_field(NULL);
+        uint32_t others =
+            ~(mask_of(scene.a) | mask_of(scene.b) | 1U << scene.coordinator);
+
+        cut_off(&scene, 1U << scene.b[i] | (others & -others));
+        SAYS_SOON(scene.sim, scene.b[i], with_b(&scene, "SET {?}other 1"),
+                  "+OK\r\n");
+        set_keys(scene.sim, scene.b[i], 100, "v"); /* forks all its sets */
+        get_stuck(&scene, PERSIST_BOTH);
+        field_outlasts_return(&scene, i);
+    }
+}
+
+CASE(ring_commit, a_restarted_copy_keeps_the_expiring_fields_of_a_locked_hash)
+{
+    struct scene scene = scene_with_expiring_field(&QUICK);
+
+    get_stuck(&scene, PERSIST_BOTH);
+    sim_crash(scene.sim, scene.b[1], false);
+    (void)sim_run_for(scene.sim, FIELD_TTL_MS);
+    sim_start_slowly(scene.sim, scene.b[1], 5000);
+    field_outlasts_return(&scene, 1);
+}
+
 CASE(ring_commit, a_lower_size_limit_does_not_apply_to_a_prepared_write)
 {
     struct scene scene = scene_of(NULL);

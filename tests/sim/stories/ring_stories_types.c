@@ -760,3 +760,23 @@ CASE(ring_types, a_follower_that_is_behind_frees_no_field_that_was_kept)
     SAYS(sim, scene.c, "HGET k kept", "$1\r\n1\r\n");
     finish(&scene);
 }
+
+/* A long outage must not let the expired fields of a busy hash pile up. */
+CASE(ring_types, a_fork_frees_the_fields_that_expired_before_its_last_write)
+{
+    struct scene scene = scene_of(&SLOPPY, 5, 23, NULL);
+    struct sim *sim = scene.sim;
+
+    SAYS(sim, scene.a, "CONFIG SET conditional-writes available", "+OK\r\n");
+    SAYS(sim, scene.a, "HSET k lasting 1", ":1\r\n");
+    (void)sim_run_for(sim, ROUNDS_MS);
+    isolate(&scene, 1u << scene.c | a_stranger(&scene), DETECTED_MS);
+    SAYS(sim, scene.c, "HSETEX k EX 1 FIELDS 1 brief 1", ":1\r\n");
+    (void)sim_run_for(sim, 3000);
+    SAYS(sim, scene.c, "HSETEX k EX 3600 FIELDS 1 lasting 2", ":1\r\n");
+    (void)sim_run_for(sim, 3000);
+    cr_assert(copy_at(&scene, scene.c, "k").count == 1);
+    sim_heal(sim);
+    SAYS_SOON(sim, scene.a, "HGETALL k", "*2\r\n$7\r\nlasting\r\n$1\r\n2\r\n");
+    finish(&scene);
+}

@@ -4,7 +4,6 @@
 #include "cluster/replication/host/guard.h"
 #include "storage/store/overwrite.h"
 #include "storage/store/reclaim.h"
-#include "storage/txn/branch_format.h"
 
 #include <stdio.h>
 
@@ -236,42 +235,6 @@ lead(struct local_set *local, bool may_ask)
     return begin_step(local);
 }
 
-/* A prepared command runs later, but at its transaction's time. */
-static int64_t
-earliest_prepared_ms(const struct sets *sets)
-{
-    const struct local_set *local;
-    int64_t earliest_ms = INT64_MAX;
-    struct branch_head head;
-
-    for (uint32_t at = 0;
-         sets->ledgers.prepares > 0 && (local = sets_next_local(sets, &at));) {
-        for (const struct ledger_record *record = NULL;
-             (record = ledger_next(&local->ledger, record));) {
-            if (branch_read_head(record->note.head, &head) &&
-                head.wall_ms < earliest_ms)
-                earliest_ms = head.wall_ms;
-        }
-    }
-    return earliest_ms;
-}
-
-/* A copy that has left the log applies no entry before its repair. */
-static void
-publish_confirmed_time(struct sets *sets)
-{
-    const struct local_set *local;
-    int64_t least_ms = earliest_prepared_ms(sets);
-
-    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
-        if (local->comparison.confirmed_ms < least_ms &&
-            !local->is_handed_over && !rset_outage(local->log).is_detached &&
-            !(local->has_provisional && rset_info(local->log).holds_tenure))
-            least_ms = local->comparison.confirmed_ms;
-    }
-    sets->status.confirmed_ms = least_ms;
-}
-
 /* A round ends when each of this node's sets has been compared. */
 void
 anti_entropy_tick(struct sets *sets)
@@ -286,7 +249,6 @@ anti_entropy_tick(struct sets *sets)
         slots += lead(local, slots < STEP_SLOTS);
         complete += local->comparison.is_complete;
     }
-    publish_confirmed_time(sets);
     if (complete == 0 || complete < present->own_count) return;
     for (uint32_t i = 0; i < present->own_count; i++)
         present->views[present->own[i]].local->comparison.is_complete = false;

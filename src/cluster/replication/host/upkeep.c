@@ -64,6 +64,19 @@ may_drop(void *context, uint32_t slot)
            local->sets->ledgers.locks[slot] == 0;
 }
 
+/* A prepared command runs later, but at its transaction's time. A copy that has
+ * left the log keeps its last time, since it hears of no prepare. */
+static int64_t
+confirmed_ms(void *context, uint32_t slot)
+{
+    const struct local_set *local =
+        lock_order.is_dropping ? local_of_slot(context, slot) : NULL;
+
+    if (local == NULL || local->sets->ledgers.locks[slot] != 0) return -1;
+    return local->set->member_count > 1 ? local->comparison.confirmed_ms
+                                        : INT64_MAX;
+}
+
 struct local_set *
 sets_upkeep_fork_of(const struct sets *sets, uint32_t slot)
 {
@@ -210,6 +223,7 @@ sets_upkeep_attach(struct sets *sets)
                                        .visited = note_visited,
                                        .logging = begin_logging,
                                        .may_drop = may_drop,
+                                       .confirmed_ms = confirmed_ms,
                                        .dropped = note_dropped,
                                        .end = end_dropping,
                                        .read = note_read,

@@ -4,6 +4,7 @@
 #include "storage/store/index_hook.h"
 #include "storage/store/lookup.h"
 #include "storage/store/observer.h"
+#include "storage/store/order.h"
 #include "storage/store/replicate.h"
 #include "storage/store/slot.h"
 #include "storage/types/type_ops.h"
@@ -20,15 +21,22 @@ store_confirm_time(struct store *store, int64_t wall_ms)
     atomic_store(&store->ring->confirmed_ms, wall_ms);
 }
 
-/* Fields that expired before this time may be freed. */
+/* Fields that expired before this time may be freed. The hash's last write
+ * counts like a confirmation: no earlier command can follow it in the log, and
+ * repair replaces a version that a fork has written. */
 static int64_t
-purge_ms(const struct store *store, uint32_t now)
+purge_ms(const struct store *store, uint32_t slot,
+         const struct collection *hash, uint32_t now)
 {
-    int64_t confirmed_ms;
+    int64_t peer_ms, log_ms, confirmed_ms;
 
     if (store->ring == NULL) return start_ms(now);
-    confirmed_ms =
-        atomic_load(&store->ring->confirmed_ms) - store->ring->skew_ms;
+    peer_ms = atomic_load(&store->ring->confirmed_ms);
+    log_ms = order_confirmed_ms(store, slot);
+    if (log_ms < 0) return 0;
+    if (log_ms < stamp_wall_ms(hash->stamp))
+        log_ms = stamp_wall_ms(hash->stamp);
+    confirmed_ms = (peer_ms < log_ms ? peer_ms : log_ms) - store->ring->skew_ms;
     if (confirmed_ms < 0) return 0;
     return confirmed_ms < start_ms(now) ? confirmed_ms : start_ms(now);
 }
@@ -103,7 +111,8 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
     if (!field_expiry_is_used(hash)) return EXPIRE_NEVER;
     if (lookup_is_held(store, slot, object)) return now;
     report(store, slot, object, now);
-    freed = hash_purge_expired(hash, purge_ms(store, now), *allowance);
+    freed =
+        hash_purge_expired(hash, purge_ms(store, slot, hash, now), *allowance);
     store_count_expired_fields(store, freed);
     *allowance -= (uint32_t)freed;
     collection_view_refresh(object, hash);

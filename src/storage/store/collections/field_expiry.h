@@ -6,11 +6,11 @@
  * through which it has reported, because freeing may take several visits.
  *
  * Each owner frees a field by itself, once its own clock and another node's are
- * past the expiry by the allowed clock skew, and it has all entries from before
- * then (store_confirm_time). That is not a write: the version
- * and the marks stay, and nothing is logged or replicated. Change sets address
- * fields by name and carry their expiry times, so they apply either way, and a
- * field that arrives again is still expired.
+ * past the expiry by the allowed clock skew (store_confirm_time), and no
+ * earlier command is still to come (order_confirmed_ms). That is not a write:
+ * the version and the marks stay, and nothing is logged or replicated. Change
+ * sets address fields by name and carry their expiry times, so they apply
+ * either way, and a field that arrives again is still expired.
  */
 #ifndef STORAGE_STORE_COLLECTIONS_FIELD_EXPIRY_H
 #define STORAGE_STORE_COLLECTIONS_FIELD_EXPIRY_H

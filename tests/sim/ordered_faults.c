@@ -140,6 +140,7 @@ ordered_disturb(struct ordered_world *world)
     if (world->is_noisy)
         printf("%lld: event %u, nodes %u and %u\n", (long long)sim_now_ms(sim),
                kind, node, other);
+    if (kind <= 1) world->unlinked |= 1U << node | 1U << other;
     if (kind > 1 && kind != 6) world->disturbed |= 1U << node;
     switch (kind) {
     case 0: sim_reset_between(sim, node, other); break;

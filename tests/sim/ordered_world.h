@@ -18,7 +18,8 @@ struct ordered_world {
     uint32_t nodes;            /* that exist; some may be down */
     /* A bit for each node whose clients may get errors. */
     uint32_t disturbed;
-    uint32_t members; /* a bit for each node that is in the ring */
+    uint32_t unlinked; /* likewise, if it has only lost its link to one other */
+    uint32_t members;  /* a bit for each node that is in the ring */
     uint32_t levels[ORDERED_NODES_MAX]; /* as last seen; 0 for a new node */
     bool is_calm;                       /* ends ordered_shake() */
     bool is_noisy;

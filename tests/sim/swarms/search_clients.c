@@ -309,7 +309,7 @@ learn(struct search_clients *all, uint32_t indexes, enum known_state state)
 }
 
 /* Return true if a member has acknowledged the command, which gives a state to
- * the indexes whose bits are set. A disturbed node may not reach the others. */
+ * the indexes whose bits are set. Only the nodes that it reaches must know. */
 static bool
 administer(struct search_clients *all, const char *line, uint32_t indexes,
            enum known_state state)
@@ -326,7 +326,7 @@ administer(struct search_clients *all, const char *line, uint32_t indexes,
     if (!(world->disturbed >> node & 1)) {
         if (strcmp(reply, "+OK\r\n") != 0)
             ordered_fail(world, "node %u: %.24s got %.80s", node, line, reply);
-        learn(all, indexes, state);
+        if (!(world->unlinked >> node & 1)) learn(all, indexes, state);
     }
     return strcmp(reply, "+OK\r\n") == 0;
 }
@@ -558,7 +558,7 @@ search_clients_compare(struct search_clients *all)
     all->may_search = all->may_write = false;
     await_replies(all, true);
     if (!ordered_settle(world)) return;
-    world->disturbed = 0;
+    world->disturbed = world->unlinked = 0;
     list_indexes(all);
     keys = read_keys(all);
     create_some(all);

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "storage/index/index_state.h"
 
-enum { PAUSE_TICKS_MAX = 512 };
+enum { PAUSE_TICKS_MAX = 128 };
 
 /* ---- the hooks ---- */
 

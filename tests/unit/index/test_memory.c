@@ -190,3 +190,25 @@ CASE(memory, evicting_keys_on_disk_counts_their_rows)
     cache_end(&cache);
     bed_end(&bed);
 }
+
+/* Freeing the flushed entry marks the new key's row as gone. */
+CASE(memory, the_follower_rests_if_a_key_is_back_without_memory)
+{
+    struct cache cache;
+    uint32_t steps = 0;
+
+    cache_begin(&cache);
+    indexes_define(cache.store, &cache.schema->encoding, 1);
+    for (uint32_t i = 0; i < 1000; i++)
+        cr_assert(put_vector(&cache, i));
+    store_flush_async(cache.store, 0, WALL);
+    cr_assert(put_vector(&cache, 0));
+    while (store_reclaim(cache.store))
+        ;
+    store_limit(cache.store, 1, POLICY_NOEVICTION);
+    while (indexes_follow(cache.store, WALL) != INDEX_DONE)
+        cr_assert(++steps < 1000);
+    cr_assert(stats_of(cache.store).pending_keys == 1);
+    cr_assert(count_matches(&cache) == 1);
+    cache_end(&cache);
+}

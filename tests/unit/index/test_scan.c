@@ -885,3 +885,31 @@ CASE(scan, reads_only_its_results_and_reports_damage_on_disk)
     query_free(request.query);
     world_end(&world);
 }
+
+CASE(scan, walks_more_keys_with_near_hashes_than_one_list_holds)
+{
+    struct scan_request request;
+    uint32_t count = 0;
+    struct world world;
+
+    begin_filled(&world, (struct setup){.slots = 1});
+    define(&world, 0);
+    for (uint32_t i = 0; count < 4 * READER_LIST_MAX; i++) {
+        char name[NAME_BYTES];
+        struct store_key key = numbered_key(world.store, i, name);
+
+        if (key.hash >> 60 != 3 || name[0] != 'd') continue;
+        count += put_document(world.store, &key, false, i, WALL);
+    }
+    define(&world, 1);
+    request = request_for(&world, "*", "");
+    for (int has_rows = 0; has_rows < 2; has_rows++) {
+        struct scan *scan = scan_all(&request);
+
+        cr_assert(scan_total(scan) + scan_malformed(scan) == count);
+        scan_free(scan);
+        settle(&world);
+    }
+    query_free(request.query);
+    world_end(&world);
+}

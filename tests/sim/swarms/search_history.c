@@ -88,6 +88,7 @@ add_aged(const struct search_history *history, struct buf *docs,
 {
     static const struct model_write hdel = {.kind = WRITE_HDEL};
 
+    if (from_ms < history->lag_until_ms) from_ms -= history->lag_ms;
     if (history->may_evict || may_expire(doc->expire_ms, to_ms))
         add_doc(docs, &(struct doc){0});
     if (!may_live(doc->expire_ms, from_ms)) return;

@@ -31,6 +31,8 @@ struct search_history {
     struct key_history *keys; /* owned */
     uint32_t key_count;
     uint64_t events;
+    /* A node that was suspended may be so far behind, until that Unix time. */
+    int64_t lag_ms, lag_until_ms;
     bool may_evict; /* any key may vanish */
     bool may_fork;  /* provisional writes: a key may hold anything */
 };

@@ -30,6 +30,7 @@ enum {
     SPILL_MS = 20,
     SHAKE_MS = 3000,  /* the longest interval of ordered_shake() */
     GOSSIP_MS = 1500, /* also its longest fault */
+    RESYNC_MS = 2000, /* after a suspension; see node/time/README */
     DRIFT_PPM = 47000,
     HOUR_MS = 3600 * 1000,
 };
@@ -184,8 +185,12 @@ step_clock(struct run *run, uint32_t node)
     run->wrong_by_ms *= (int64_t)roll(run, 200) - 100;
     sim_clock_jump(sim, node, run->wrong_by_ms);
     if (roll(run, 2)) {
+        struct search_history *history = &run->clients.history;
+
         run->world.disturbed |= 1U << node;
-        sim_suspend(sim, node, sim_now_ms(sim) + 1 + roll(run, 2000), false);
+        history->lag_ms = 1 + roll(run, 2000);
+        history->lag_until_ms = sim_true_ms(sim) + history->lag_ms + RESYNC_MS;
+        sim_suspend(sim, node, sim_now_ms(sim) + history->lag_ms, false);
     }
     (void)sim_run_for(sim, 2500);
 }

@@ -50,20 +50,25 @@ changed(struct store *store, uint32_t slot, uint64_t hash,
                             key_reader_is_document(at->schema, object));
 }
 
+/* No scan has to find an evicted key, so the next write can have its row. */
 static uint64_t
-row_bytes(struct store *store, uint32_t slot, uint64_t hash,
-          const struct object *object)
+evicted(struct store *store, uint32_t slot, uint64_t hash,
+        const struct object *object)
 {
     uint64_t bytes = 0;
 
     for (struct index *at = indexes_of(store)->first; at; at = at->next) {
-        const struct row *row;
+        struct row *row;
 
         if (!key_reader_is_document(at->schema, object)) continue;
         lock_take(&at->table.lock);
         row = row_table_find(&at->table, slot, hash);
-        if (row != NULL) bytes += row_table_charge(&at->table, row);
+        if (row != NULL) {
+            bytes += row_table_charge(&at->table, row);
+            row_table_mark(&at->table, row, ROW_FREE);
+        }
         lock_drop(&at->table.lock);
+        index_wake(at);
     }
     return bytes;
 }
@@ -131,7 +136,7 @@ indexes_define(struct store *store, const struct bytes *encodings,
     if (all == NULL) {
         if (count == 0) return;
         all = mem_must_zero(sizeof(*all));
-        all->hook = (struct index_hook){changed, row_bytes, free_all};
+        all->hook = (struct index_hook){changed, evicted, free_all};
         all->store = store;
         store->index_hook = &all->hook;
     }

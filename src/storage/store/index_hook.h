@@ -14,9 +14,10 @@ struct index_hook {
      * removed entry may be a flushed one, whose key has been written again. */
     void (*changed)(struct store *store, uint32_t slot, uint64_t hash,
                     const struct object *object, bool is_removed);
-    /* Return the memory that removing the entry would free. */
-    uint64_t (*row_bytes)(struct store *store, uint32_t slot, uint64_t hash,
-                          const struct object *object);
+    /* The entry is about to be evicted. Free its rows, and return their size.
+     */
+    uint64_t (*evicted)(struct store *store, uint32_t slot, uint64_t hash,
+                        const struct object *object);
     void (*free)(struct store *store);
 };
 
@@ -33,6 +34,15 @@ index_hook_changed(struct store *store, const struct store_key *key,
 {
     if (index_hook_is_on(store))
         store->index_hook->changed(store, key->slot, key->hash, object, false);
+}
+
+static inline uint64_t
+index_hook_evicted(struct store *store, uint32_t slot, uint64_t hash,
+                   const struct object *object)
+{
+    return index_hook_is_on(store)
+               ? store->index_hook->evicted(store, slot, hash, object)
+               : 0;
 }
 
 /* Rows count as tables do, so that commands have nothing more to add up. */

@@ -109,6 +109,60 @@ CASE(memory, a_full_cache_stays_level)
     cache_end(&cache);
 }
 
+/* At saturation, the follower gets little time. */
+CASE(memory, evicted_rows_are_reused_without_the_follower)
+{
+    struct cache cache;
+    uint64_t most = 0;
+
+    cache_begin(&cache);
+    store_free(cache.store);
+    cache.store = ring_store(64, 1);
+    store_limit(cache.store, 16 * MB, POLICY_ALLKEYS_LRU);
+    indexes_define(cache.store, &cache.schema->encoding, 1);
+    follow_all(cache.store);
+    for (uint32_t i = 0; i < 5000; i++) {
+        char name[NAME_BYTES];
+        struct store_key key = key_at(&cache, i, name);
+
+        cr_assert(put_vector(&cache, i));
+        most = max_u64(most, store_count(cache.store, 0));
+        if (i % 4 > 0) continue;
+        /* As for another primary. */
+        cr_assert(store_evict(
+            cache.store, key.slot, key.hash,
+            object_newest(store_get(cache.store, &key, STORE_HEAD, WALL)),
+            WALL));
+    }
+    cr_assert(most < 2500 && allocated_rows(&cache) <= most + BLOCK_ROWS_MAX);
+    cr_assert(count_matches(&cache) == store_count(cache.store, 0));
+    cache_end(&cache);
+}
+
+CASE(memory, deleted_rows_that_await_the_follower_are_limited)
+{
+    enum { KEYS = 10000, KEPT = KEYS / 100 };
+    struct cache cache;
+
+    cache_begin(&cache);
+    indexes_define(cache.store, &cache.schema->encoding, 1);
+    follow_all(cache.store);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char name[NAME_BYTES];
+        struct store_key key = key_at(&cache, i, name);
+
+        cr_assert(put_vector(&cache, i));
+        if (i % 100 > 0) cr_assert(store_delete(cache.store, &key, WALL));
+    }
+    cr_assert(allocated_rows(&cache) * WIDE < 9 * MB);
+    cr_assert(count_matches(&cache) == KEPT);
+    indexes_tick(cache.store);
+    follow_all(cache.store);
+    cr_assert(stats_of(cache.store).unindexed_slots == 0);
+    cr_assert(stats_of(cache.store).rows == KEPT);
+    cache_end(&cache);
+}
+
 CASE(memory, an_index_that_does_not_fit_is_searched_without_rows)
 {
     struct cache cache;

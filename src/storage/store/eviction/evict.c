@@ -102,8 +102,7 @@ evict(struct store *store, struct found *found, struct search *search)
     uint64_t bytes = object_total_bytes(object);
 
     /* With the value on disk, a key's rows are nearly all that it frees. */
-    if (index_hook_is_on(store))
-        bytes += store->index_hook->row_bytes(store, slot, hash, object);
+    bytes += index_hook_evicted(store, slot, hash, object);
     listener_lost(store, LOSS_EVICTED, slot, object);
     order_note_dropped(store, slot, hash, DROP_EVICTED);
     search->bytes += bytes;
@@ -872,6 +871,7 @@ store_evict(struct store *store, uint32_t slot, uint64_t hash,
         return false;
     }
     if (had.bits < newest.bits) observer_evicted_through(store, slot, newest);
+    (void)index_hook_evicted(store, slot, hash, object);
     observer_remove(store, slot, object, true);
     entry_drop(store, &found, object, hash, wall_ms);
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);

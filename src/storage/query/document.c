@@ -286,7 +286,7 @@ document_signature(struct document *document, uint32_t field)
     while (words_next_text(schema, &value, &text)) {
         if (about->type == SCHEMA_TAG)
             while (words_next_tag(words, about, &text, &term))
-                bits |= words_bit(term);
+                bits |= words_tag_bits(term);
         else
             while (bits != UINT64_MAX &&
                    words_next(words, schema, &text, &term)) {

@@ -44,7 +44,7 @@ bool document_is_vector(const struct schema_field *field, struct bytes blob);
  * result shows it. Return ERR_UNKNOWN if there is none, or ERR_MEMORY. */
 WARN_UNUSED int document_show(struct document *document, struct bytes path,
                               struct buf *out);
-/* Return a bit for each tag, word or stem of a TAG or TEXT field. */
+/* Return the bits of all tags, words or stems of a TAG or TEXT field. */
 uint64_t document_signature(struct document *document, uint32_t field);
 
 #endif

@@ -564,7 +564,7 @@ parse_tag(struct expression *parser, uint32_t field)
     node.is_open_right = accept_here(parser, "*");
     node.text = expression_keep(parser, tag);
     if (!node.is_open_left && !node.is_open_right)
-        node.signature = words_bit(node.text);
+        node.signature = words_tag_bits(node.text);
     return add_node(parser, node);
 }
 

@@ -270,3 +270,12 @@ words_bit(struct bytes term)
 {
     return UINT64_C(1) << (hash_plain(term) & 63);
 }
+
+uint64_t
+words_tag_bits(struct bytes tag)
+{
+    uint64_t hash = hash_plain(tag);
+
+    return UINT64_C(1) << (hash & 63) | UINT64_C(1) << (hash >> 6 & 63) |
+           UINT64_C(1) << (hash >> 12 & 63);
+}

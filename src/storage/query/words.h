@@ -50,7 +50,9 @@ bool words_next_text(const struct schema *schema, struct bytes *value,
 struct bytes words_stem(struct words *words, struct bytes word);
 /* Return bytes with which every word of this stem begins. */
 struct bytes words_stem_start(struct bytes stem);
-/* Return the bit that a tag, word or stem has in signatures. */
+/* Return the bit that a word or stem has in signatures. */
 uint64_t words_bit(struct bytes term);
+/* A field has few tags, so each can have three bits and exclude more rows. */
+uint64_t words_tag_bits(struct bytes tag);
 
 #endif

@@ -20,6 +20,7 @@
 #include "node/reports/vitals.h"
 #include "node/storage/disk_limit.h"
 #include "redis/command/acl/users.h"
+#include "redis/command/refusal.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -795,7 +796,7 @@ check_space(struct mistakes *all)
 {
     const struct node *node = all->worker->node;
     const char *warning = disk_limit_warning(node, vitals_free_bytes(node));
-    const char *why = cmd_refuses_writes(all->worker->env);
+    const char *why = refusal_find(all->worker->env).text;
     int64_t now_ms = all->worker->env->now_ms;
 
     if (warning != NULL) add(all, FINDING_DISK_SPACE_LOW, "%s", warning);

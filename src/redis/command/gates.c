@@ -789,12 +789,6 @@ refusal_find(const struct cmd_env *env)
     return (struct write_refusal){REFUSAL_NONE, NULL};
 }
 
-const char *
-cmd_refuses_writes(const struct cmd_env *env)
-{
-    return refusal_find(env).text;
-}
-
 bool
 cmd_check_room(struct cmd_call *call)
 {

@@ -10,8 +10,9 @@
 
 #include <math.h>
 
-/* A fuller signature excludes too little to pay for stemming more words. */
-enum { USEFUL_BITS = 48 };
+/* A fuller signature excludes too little to pay for stemming more words. A
+ * longer value nearly always has one, and otherwise takes too long. */
+enum { USEFUL_BITS = 48, USEFUL_BYTES = 64 * 1024 };
 
 /* The exponent's bits in the top 16 bits of each kind of element. */
 static const uint16_t exponent_masks[] = {
@@ -282,6 +283,7 @@ document_signature(struct document *document, uint32_t field)
     struct words *words = &document->words;
     uint64_t bits = 0;
 
+    if (value.size > USEFUL_BYTES) return UINT64_MAX;
     words->has_failed = false;
     while (words_next_text(schema, &value, &text)) {
         if (about->type == SCHEMA_TAG)

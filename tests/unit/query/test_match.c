@@ -415,6 +415,25 @@ CASE(match, a_result_shows_the_fields_that_were_asked_for)
                    "__v_score 1 n 1 $ {\"n\":1,\"v\":[2.125,1.125]}");
 }
 
+/* Stemming it would hold its slot for long, after each write of the key. */
+CASE(match, a_long_value_of_few_words_is_not_read_for_its_signature)
+{
+    struct buf hash = {0};
+    struct trial trial;
+
+    buf_must_printf(&hash, "u=short;t=");
+    while (hash.used < 100000)
+        buf_must_printf(&hash, "request handled ");
+    buf_must_add(&hash, "", 1);
+    trial_init(&trial, hash.data, "handle", "");
+    cr_expect(document_signature(&trial.sample.document, 0) == UINT64_MAX);
+    cr_expect(document_signature(&trial.sample.document, 1) ==
+              words_bit(BYTES_LIT("short")));
+    cr_expect(match_document(trial.query, &trial.sample.document));
+    trial_deinit(&trial);
+    buf_deinit(&hash);
+}
+
 CASE(match, a_failed_allocation_is_never_a_silent_miss)
 {
     bool has_failed = true;

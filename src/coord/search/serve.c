@@ -280,18 +280,52 @@ search_serve_wake(struct coord *coord)
     coord->search_effects->request_steps(coord->effects.self);
 }
 
+static struct op *
+queued_op(struct coord *coord, size_t at)
+{
+    const uint64_t *ids = (const void *)coord->scans.data;
+    struct op *op = op_find(coord, ids[at]);
+
+    ASSERT(op != NULL && op->step == STEP_SEARCH);
+    return op;
+}
+
+static bool
+awaits_room(const struct op *op)
+{
+    const struct share *share = op->search->share;
+
+    return !share->may_be_large && share->scan != NULL &&
+           scan_bytes(share->scan) > SEARCH_SMALL_BYTES && is_wanted(op);
+}
+
+/* Each scan may take the whole temporary budget, so large ones go one by one.
+ */
+static void
+give_room(struct coord *coord, size_t open)
+{
+    struct share *oldest = NULL;
+
+    for (size_t at = open; at-- > 0;) {
+        const struct op *op = queued_op(coord, at);
+
+        if (op->search->share->may_be_large) return;
+        if (awaits_room(op)) oldest = op->search->share;
+    }
+    if (oldest != NULL) oldest->may_be_large = true;
+}
+
 struct op *
 search_serve_next(struct coord *coord)
 {
-    const uint64_t *ids = (const void *)coord->scans.data;
-    size_t open = min_u64(coord->scans.used / sizeof(*ids), OPEN_MAX);
+    size_t open = min_u64(coord->scans.used / sizeof(uint64_t), OPEN_MAX);
 
+    give_room(coord, open);
     for (size_t i = 0; i < open; i++) {
         uint32_t at = (uint32_t)((coord->next_scan + i) % open);
-        struct op *op = op_find(coord, ids[at]);
+        struct op *op = queued_op(coord, at);
 
-        ASSERT(op != NULL && op->step == STEP_SEARCH);
-        if (op_has_timer(op)) continue;
+        if (op_has_timer(op) || awaits_room(op)) continue;
         coord->next_scan = at;
         return op;
     }

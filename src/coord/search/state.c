@@ -6,9 +6,6 @@
 #include "base/hash.h"
 #include "redis/command/search/definitions.h"
 
-/* A full node still has room for a search of this size. */
-enum { SMALL_BYTES = 1 << 20 };
-
 struct search *
 search_of(struct coord *coord, struct op *op)
 {
@@ -100,7 +97,8 @@ search_bytes_max(const struct coord *coord)
 {
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
 
-    return min_u64(max_u64(effects_available(&call), SMALL_BYTES), REPLY_MOST);
+    return min_u64(max_u64(effects_available(&call), SEARCH_SMALL_BYTES),
+                   REPLY_MOST);
 }
 
 bool
@@ -108,7 +106,7 @@ search_reserve(const struct coord *coord, struct page *page, uint64_t bytes)
 {
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
 
-    if (bytes <= SMALL_BYTES) return true;
+    if (bytes <= SEARCH_SMALL_BYTES) return true;
     if (!effects_reserve(&call, bytes, false)) return false;
     page->reserved += bytes;
     return true;

@@ -7,6 +7,9 @@
 #include "coord/state.h"
 #include "storage/index/scan.h"
 
+/* A full node still has room for a search of this size. */
+enum { SEARCH_SMALL_BYTES = 1 << 20 };
+
 /* What a client's command has just waited for. */
 enum search_stage {
     SEARCH_IDLE,
@@ -36,6 +39,7 @@ struct share {
     int64_t proven_ms; /* 0: not yet */
     uint64_t changes;  /* to the ring and its definitions, at the last check */
     bool is_cancelled;
+    bool may_be_large;  /* it alone may grow beyond SEARCH_SMALL_BYTES */
     struct scan *scan;  /* NULL while it is queued */
     struct bytes *args; /* those of the op, and then the keys */
 };

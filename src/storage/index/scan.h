@@ -48,6 +48,8 @@ struct scan *scan_begin(const struct scan_request *request);
 /* Work, and reduce *budget; see INDEX_STEP_BUDGET. */
 enum index_progress scan_step(struct scan *scan, uint32_t *budget,
                               int64_t wall_ms);
+/* Return the bytes of the results that it holds so far. */
+uint64_t scan_bytes(const struct scan *scan);
 /* At any time before store_free(). Accepts NULL. */
 void scan_free(struct scan *scan);
 

@@ -3,6 +3,7 @@
 #include "cluster/replication/host/state.h"
 #include "coord/coord_link.h"
 #include "coord/reads/answers.h"
+#include "coord/search/state.h"
 #include "coord/txn/cross.h"
 #include "node/inside.h"
 
@@ -72,6 +73,24 @@ coord_probe_scans(const struct node *node)
     for (uint32_t i = 0; i < node->worker_count; i++)
         bytes += node->workers[i].coord->scans.used;
     return (uint32_t)(bytes / sizeof(uint64_t));
+}
+
+uint64_t
+coord_probe_scan_bytes(const struct node *node)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct op *op = node->workers[i].coord->oldest;
+
+        for (; op != NULL; op = op->newer) {
+            const struct share *share = op->search ? op->search->share : NULL;
+
+            if (share != NULL && share->scan != NULL)
+                bytes += scan_bytes(share->scan);
+        }
+    }
+    return bytes;
 }
 
 /* A scan with a timer sleeps. This timer is not listed, so it never fires. */

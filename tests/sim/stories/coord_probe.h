@@ -22,6 +22,8 @@ struct node;
 void coord_probe_fill_transactions(struct node *node, bool is_full);
 /* Count the node's scans that have begun or are queued. */
 uint32_t coord_probe_scans(const struct node *node);
+/* Return the bytes of their results so far. */
+uint64_t coord_probe_scan_bytes(const struct node *node);
 /* Give those no further steps, or let them go on. */
 void coord_probe_hold_scans(struct node *node, bool is_held);
 /* Return the reads that wait for holders, as their timer would. */

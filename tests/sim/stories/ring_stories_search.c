@@ -337,6 +337,44 @@ CASE(search, scans_end_when_their_link_closes)
     sim_free(sim);
 }
 
+static void
+count_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)conn;
+    *(uint64_t *)context += bytes.size;
+}
+
+/* Each of these searches returns 5 MB. */
+CASE(search, large_results_are_gathered_one_at_a_time)
+{
+    enum { CLIENTS = 8, LARGE = 50, BYTES = 100000 };
+    struct sim *sim = nodes_with_documents(1, 17);
+    uint64_t heard = 0, most = 0, all = (uint64_t)CLIENTS * LARGE * BYTES;
+    struct buf line = {0};
+
+    for (uint32_t i = 0; i < LARGE; i++) {
+        line.used = 0;
+        buf_must_printf(&line,
+                        "*6\r\n$4\r\nHSET\r\n$4\r\nd:%02u\r\n$1\r\nn\r\n"
+                        "$1\r\n0\r\n$1\r\nv\r\n$%d\r\n%0*u\r\n%c",
+                        i, BYTES, BYTES, i, 0);
+        sim_say(sim, 0, 0, line.data);
+        HEARS(sim, 0, 1, ":2\r\n");
+    }
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        sim_send(sim, sim_connect(sim, 0, 0, &heard, NULL, count_bytes),
+                 BYTES_LIT("FT.SEARCH i @n==0 LIMIT 0 100\r\n"));
+    for (uint32_t ms = 0; ms < 10000 && heard < all; ms++) {
+        (void)sim_run_for(sim, 1);
+        most = max_u64(most, coord_probe_scan_bytes(sim_node(sim, 0)));
+    }
+    cr_assert(ge(u64, heard, all));
+    cr_assert(gt(u64, most, all / CLIENTS));
+    cr_assert(lt(u64, most, all / 2));
+    buf_deinit(&line);
+    sim_free(sim);
+}
+
 CASE(search, timeout_ends_a_search_that_waits_for_its_primary)
 {
     struct sim *sim = nodes_with_documents(3, 11);

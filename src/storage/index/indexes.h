@@ -37,7 +37,7 @@ enum index_progress {
 enum { INDEX_STEP_BUDGET = 100000 };
 
 /* Do one step of updating, compacting and freeing rows. No lock may be held. */
-enum index_progress indexes_follow(struct store *store, int64_t wall_ms);
+enum index_progress indexes_follow(struct store *store);
 /* Call about every 100 ms, to try again where memory was lacking. */
 void indexes_tick(struct store *store);
 

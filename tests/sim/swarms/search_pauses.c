@@ -23,11 +23,9 @@ enum index_progress real_step(struct scan *scan, uint32_t *budget,
 enum index_progress short_step(struct scan *scan, uint32_t *budget,
                                int64_t wall_ms) __asm__("__wrap_scan_step");
 enum index_progress
-real_follow(struct store *store,
-            int64_t wall_ms) __asm__("__real_indexes_follow");
+real_follow(struct store *store) __asm__("__real_indexes_follow");
 enum index_progress
-late_follow(struct store *store,
-            int64_t wall_ms) __asm__("__wrap_indexes_follow");
+late_follow(struct store *store) __asm__("__wrap_indexes_follow");
 
 enum index_progress
 short_step(struct scan *scan, uint32_t *budget, int64_t wall_ms)
@@ -42,9 +40,8 @@ short_step(struct scan *scan, uint32_t *budget, int64_t wall_ms)
 }
 
 enum index_progress
-late_follow(struct store *store, int64_t wall_ms)
+late_follow(struct store *store)
 {
-    return pausing == NULL || roll(WORK_ONE_IN) == 0
-               ? real_follow(store, wall_ms)
-               : INDEX_WAITING;
+    return pausing == NULL || roll(WORK_ONE_IN) == 0 ? real_follow(store)
+                                                     : INDEX_WAITING;
 }

@@ -55,7 +55,7 @@ write_keys(void *context)
         write_key(shared->store,
                   (uint32_t)rng_below(&job->rng, STEADY + OTHERS),
                   i / WAVE_STEPS % 2 == 0);
-        if (i % 8 == 0) (void)indexes_follow(shared->store, WALL);
+        if (i % 8 == 0) (void)indexes_follow(shared->store);
     }
     shared->writers--;
     return NULL;
@@ -111,7 +111,7 @@ redefine(void *context)
     for (uint32_t i = 0; shared->writers > 0; i++) {
         indexes_define(shared->store, both, 1 + (i % 16 > 0));
         indexes_tick(shared->store);
-        (void)indexes_follow(shared->store, WALL);
+        (void)indexes_follow(shared->store);
         shared->wrong += stats_of(shared->store).indexes == 0;
     }
     return NULL;

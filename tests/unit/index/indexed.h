@@ -183,7 +183,7 @@ put_document(struct store *store, const struct store_key *key, bool is_json,
 static inline void
 follow_all(struct store *store)
 {
-    while (indexes_follow(store, WALL) != INDEX_DONE)
+    while (indexes_follow(store) != INDEX_DONE)
         ;
 }
 

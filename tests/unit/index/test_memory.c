@@ -260,7 +260,7 @@ CASE(memory, the_follower_rests_if_a_key_is_back_without_memory)
     while (store_reclaim(cache.store))
         ;
     store_limit(cache.store, 1, POLICY_NOEVICTION);
-    while (indexes_follow(cache.store, WALL) != INDEX_DONE)
+    while (indexes_follow(cache.store) != INDEX_DONE)
         cr_assert(++steps < 1000);
     cr_assert(stats_of(cache.store).pending_keys == 1);
     cr_assert(count_matches(&cache) == 1);

@@ -120,7 +120,7 @@ follow(struct world *world)
 
     if (world->setup.has_faults && chance(world, 3))
         fault_begin(1 + rng_below(&world->rng, 30));
-    progress = indexes_follow(world->store, world->wall_ms);
+    progress = indexes_follow(world->store);
     (void)fault_end();
     serve_reads(world);
     return progress;

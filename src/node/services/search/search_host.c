@@ -113,7 +113,7 @@ follow_keys(struct worker *worker)
 
     if (!host_of(worker_node(worker))->has_defined || worker_is_reading(worker))
         return false;
-    progress = indexes_follow(env->shared->store, env->wall_ms);
+    progress = indexes_follow(env->shared->store);
     if (progress == INDEX_WAITING)
         worker_request_steps_at(worker, env->now_ms + 1);
     return progress == INDEX_MORE;

@@ -68,3 +68,14 @@ def test_a_note_ends_after_an_hour(make_node, tmp_path):
     assert "add '+dbsize'" in notes(node)[0]
     clock.set(3601)
     assert notes(node) == []
+
+
+def test_a_backup_with_the_guides_rights_is_not_noted(start_ring, tmp_path):
+    ring = start_ring(3)
+    add_user(ring[0], "backup",
+             "%R~* +kula.backup +kula.status +acl|list +function|list")
+    send(ring[0], "backup", "CLIENT INFO")  # as kula-ctl looks for a tunnel
+    done = ring[0].ctl("--user", "backup", "-a", "secret", "backup",
+                       tmp_path / "saved")
+    assert done.returncode == 0, done.stderr
+    assert notes(ring[0]) == []

@@ -482,7 +482,7 @@ export_write(const struct ctl *ctl, const char *path,
         .writer = {.dialect = RDB_FOR_KULA, .body.compresses = true},
     };
     bool is_ok = create_file(&export) &&
-                 pipeline_open_ring(&export.ring, ctl, failure) &&
+                 pipeline_open_keyless(&export.ring, ctl, failure) &&
                  write_preamble(&export) &&
                  source->produce(source->context, write_any_item, &export) &&
                  finish_file(&export) && publish_file(&export);

@@ -387,9 +387,9 @@ probe_databases(struct pipeline *pipeline, uint32_t end)
     return pipeline_run(pipeline, RETRY_ALL, count_database, pipeline);
 }
 
-bool
-pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
-              const char *name, struct failure *failure)
+static bool
+open_contact(struct pipeline *pipeline, const struct ctl *ctl, const char *name,
+             struct failure *failure)
 {
     *pipeline = (struct pipeline){
         .ctl = ctl, .name = name, .failure = failure, .db_count = 1};
@@ -399,6 +399,14 @@ pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
     if (!connect_contact(pipeline))
         return failure_set(failure, pipeline->peer.code, "%s: %s", name,
                            pipeline->peer.error);
+    return true;
+}
+
+bool
+pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
+              const char *name, struct failure *failure)
+{
+    if (!open_contact(pipeline, ctl, name, failure)) return false;
     /* Most servers have 16, and count each refusal as an error. */
     return probe_databases(pipeline, STORE_LOW_DBS + 1) &&
            (pipeline->db_count <= STORE_LOW_DBS ||
@@ -432,6 +440,15 @@ pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
     pipeline->request_bytes_max =
         min_u64(read_limit(ctl, "client-query-buffer-limit") - REQUEST_OVERHEAD,
                 pipeline->string_bytes_max);
+    return true;
+}
+
+bool
+pipeline_open_keyless(struct pipeline *pipeline, const struct ctl *ctl,
+                      struct failure *failure)
+{
+    if (!open_contact(pipeline, ctl, "ring", failure)) return false;
+    (void)gather_run(&pipeline->members, ctl, 0, NULL);
     return true;
 }
 

@@ -62,6 +62,10 @@ bool pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
  * target of an export. */
 bool pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                         struct failure *failure);
+/* Open a ring for commands without keys. This does not count the databases,
+ * because a backup's user may not SELECT, and the status reports refusals. */
+bool pipeline_open_keyless(struct pipeline *pipeline, const struct ctl *ctl,
+                           struct failure *failure);
 void pipeline_close(struct pipeline *pipeline);
 
 /* Open another connection to the same server or ring. Successive values of

@@ -26,7 +26,8 @@ struct refusals {
 };
 
 /* Libraries and exporters try these, and work without them. kula-ctl and the
- * console try KULA commands and ACL LOG, and report what they need. */
+ * console try KULA commands, CLIENT INFO and ACL LOG, and report what they
+ * need. */
 static bool
 is_probe(const char *command)
 {
@@ -34,7 +35,7 @@ is_probe(const char *command)
         "config|get",  "client|set", "client|id", "client|maint_notifications",
         "cluster|",    "sentinel",   "latency|",  "slowlog|get",
         "module|list", "ft._list",   "kula.",     "acl|log",
-        "ping"};
+        "ping",        "client|info"};
 
     for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
         if (ascii_starts_with(bytes_str(command), starts[i])) return true;

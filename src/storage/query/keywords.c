@@ -25,7 +25,9 @@ keywords_refuse(struct keywords *in)
 {
     struct bytes word = keywords_value(in);
 
-    keywords_fail(in, "ERR %.*s is not supported", KEYWORDS_SHOWN(word));
+    /* It may be a value that a wrong count or missing quotes left over. */
+    keywords_fail(in, "ERR %.*s is not supported as an option",
+                  KEYWORDS_SHOWN(word));
 }
 
 bool

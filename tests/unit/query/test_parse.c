@@ -64,6 +64,7 @@ CASE(schema, what_is_missing_or_mistaken_is_refused_by_name)
 {
     static const char *const rows[][2] = {
         {"FILTER @n>1 SCHEMA t TEXT", "ERR FILTER is not supported"},
+        {"PREFIX 2 p: SCHEMA t TEXT", "ERR t is not supported as an option"},
         {"SKIPINITIALSCAN SCHEMA t TEXT", "SKIPINITIALSCAN is not"},
         {"LANGUAGE german SCHEMA t TEXT", "LANGUAGE german is not"},
         {"ON LIST SCHEMA t TEXT", "ON LIST is not"},

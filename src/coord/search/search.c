@@ -322,7 +322,12 @@ begin_round(struct coord *coord, struct op *op, const struct cmd_call *call,
 
     search->stage = SEARCH_IDLE;
     if (outcome.kind != OUTCOME_NONE) return outcome;
-    if (all == NULL) return outcome_wait(op, WAIT_OWNERSHIP);
+    if (all == NULL) {
+        /* As for a key, another node's failure costs only a delay. */
+        if (!coord_is_alone(coord) && waiting_is_disturbed(coord, op))
+            op_extend_now(coord, op, 0);
+        return outcome_wait(op, WAIT_OWNERSHIP);
+    }
     keys = mem_must_zero(count * sizeof(*keys));
     if (stage == SEARCH_FETCHING) {
         divide_keys(coord, search, all, keys);

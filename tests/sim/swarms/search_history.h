@@ -37,7 +37,7 @@ struct search_history {
     bool may_fork;  /* provisional writes: a key may hold anything */
 };
 
-enum { NO_KEY = UINT32_MAX };
+#define NO_KEY UINT32_MAX
 
 struct search_call {
     struct model_query query;

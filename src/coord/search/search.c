@@ -388,6 +388,18 @@ is_whole(const struct coord *coord, const struct op *op)
            op->switches == store_switches(coord->store);
 }
 
+/* A primary in trouble can give up before the search's own time is over. That
+ * must cost the client only a delay, so the round is repeated. */
+static bool
+has_failed_early(struct coord *coord, const struct op *op,
+                 const struct part *part)
+{
+    return op->search->stage != SEARCH_DELETING && !coord_is_alone(coord) &&
+           reply_is_quorum_error(buf_bytes(&part->reply)) &&
+           (coord_now(coord) - op->search->began_ms < coord->timeout_ms ||
+            waiting_is_disturbed(coord, op));
+}
+
 static struct outcome
 repeat_or_fail(struct coord *coord, struct op *op)
 {
@@ -395,7 +407,7 @@ repeat_or_fail(struct coord *coord, struct op *op)
     const struct part *failed = reply_merge_failed_part(op->parts);
     bool is_stale = false;
 
-    if (failed != NULL) {
+    if (failed != NULL && !has_failed_early(coord, op, failed)) {
         struct bytes error = buf_bytes(&failed->reply);
 
         if (error.size == 0 ||

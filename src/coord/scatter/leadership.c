@@ -70,6 +70,8 @@ static struct proof *
 begin_proof(struct coord *coord, const struct cmd_call *call)
 {
     struct sets *sets = coord->ordered.sets;
+    /* A set that is being handed over still serves its slots. */
+    size_t most = (size_t)sets->present.own_count + sets->before.own_count;
     struct proof *proof = NULL;
     struct local_set *local;
 
@@ -79,8 +81,8 @@ begin_proof(struct coord *coord, const struct cmd_call *call)
 
         if (copies == 0) continue;
         if (proof == NULL)
-            proof = mem_must_zero(sizeof(*proof) + sets->present.own_count *
-                                                       sizeof(struct question));
+            proof =
+                mem_must_zero(sizeof(*proof) + most * sizeof(struct question));
         proof->questions[proof->count++] = (struct question){
             local->set->id, local->run, rset_held_tenure(local->log),
             rset_begin_read(local->log, copies)};

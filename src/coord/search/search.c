@@ -428,6 +428,20 @@ repeat_or_fail(struct coord *coord, struct op *op)
     return outcome_wait(op, WAIT_OWNERSHIP);
 }
 
+/* The page is freed first, or two searches could wait for each other. */
+static struct outcome
+wait_or_fail(struct coord *coord, struct op *op, const char *failure)
+{
+    struct search *search = op->search;
+
+    search->awaited = search->page.needed;
+    if (search->awaited == 0 || search->awaited >= search_bytes_max(coord))
+        return op_error(coord, op, failure);
+    search_clear_page(coord, search);
+    search->stage = SEARCH_AWAITING_MEMORY;
+    return outcome_wait(op, WAIT_TURN);
+}
+
 static struct outcome
 end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
@@ -447,7 +461,7 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
     failure = search->stage == SEARCH_LISTING
                   ? page_take_listing(coord, search, op->parts)
                   : page_take_fetched(coord, search, op->parts);
-    if (failure != NULL) return op_error(coord, op, failure);
+    if (failure != NULL) return wait_or_fail(coord, op, failure);
     if (op->is_write) return delete_next(coord, op, call);
     if (page_lacks(search) > 0)
         return begin_round(coord, op, call, SEARCH_FETCHING);
@@ -488,6 +502,20 @@ begin(struct coord *coord, struct routing *routing, struct cmd_call *call)
     return execute_finish(coord, routing, call, start);
 }
 
+static struct outcome
+await_memory(struct coord *coord, struct routing *routing,
+             struct cmd_call *call)
+{
+    struct op *op = routing->op;
+    struct outcome outcome = check_wanted(coord, op);
+
+    if (outcome.kind != OUTCOME_NONE) return outcome;
+    op_extend_now(coord, op, 0);
+    return search_must_wait(coord, op->search->awaited)
+               ? outcome_wait(op, WAIT_REPLY_SPACE)
+               : begin(coord, routing, call);
+}
+
 struct outcome
 search_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
@@ -510,6 +538,7 @@ search_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
     case SEARCH_FETCHING:
     case SEARCH_DELETING: return end_round(coord, routing, call);
     case SEARCH_RESTING: return delete_next(coord, op, call);
+    case SEARCH_AWAITING_MEMORY: return await_memory(coord, routing, call);
     case SEARCH_DROPPING:
         op_set_reply(op, BYTES_LIT("+OK\r\n"));
         return outcome_of(op, OUTCOME_DONE);

@@ -92,13 +92,32 @@ search_load_schema(const struct coord *coord, struct search *search,
     return true;
 }
 
-uint64_t
-search_bytes_max(const struct coord *coord)
+static uint64_t
+available_bytes(const struct coord *coord)
 {
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
 
     return min_u64(max_u64(effects_available(&call), SEARCH_SMALL_BYTES),
                    REPLY_MOST);
+}
+
+uint64_t
+search_bytes_max(const struct coord *coord)
+{
+    const struct cmd_shared *shared = coord->env->shared;
+    uint64_t held, available;
+
+    do { /* other workers reserve meanwhile */
+        held = atomic_load(&shared->reserved_bytes);
+        available = available_bytes(coord);
+    } while (held != atomic_load(&shared->reserved_bytes));
+    return min_u64(available + held, REPLY_MOST);
+}
+
+bool
+search_must_wait(const struct coord *coord, uint64_t bytes)
+{
+    return bytes >= available_bytes(coord) && bytes < search_bytes_max(coord);
 }
 
 bool
@@ -107,7 +126,10 @@ search_reserve(const struct coord *coord, struct page *page, uint64_t bytes)
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
 
     if (bytes <= SEARCH_SMALL_BYTES) return true;
-    if (!effects_reserve(&call, bytes, false)) return false;
-    page->reserved += bytes;
-    return true;
+    if (effects_reserve(&call, bytes, false)) {
+        page->reserved += bytes;
+    } else if (bytes >= available_bytes(coord)) { /* or else it is small */
+        page->needed = page->reserved + bytes;
+    }
+    return page->needed == 0;
 }

@@ -19,6 +19,7 @@ enum search_stage {
     SEARCH_DELETING,
     SEARCH_RESTING, /* between two batches of DD */
     SEARCH_DROPPING,
+    SEARCH_AWAITING_MEMORY,
 };
 
 /* The merged results; see page.h. */
@@ -30,6 +31,7 @@ struct page {
     struct buf hits;       /* struct page_hit, with their content */
     struct buf replies;    /* struct buf; all hits point into them */
     uint64_t reserved;     /* of the temporary budget */
+    uint64_t needed;       /* of that, in all, if it was refused */
 };
 
 /* One primary's part; see serve.h. */
@@ -58,6 +60,8 @@ struct search {
     uint32_t failures;  /* of consecutive rounds */
     int64_t failed_ms;  /* when the first of those failed */
     int64_t began_ms;
+    uint64_t
+        awaited; /* bytes of the temporary budget, before it starts again */
     struct page page;
 };
 
@@ -74,8 +78,11 @@ uint64_t search_find_hash(const struct coord *coord, struct bytes name);
 bool search_load_schema(const struct coord *coord, struct search *search,
                         struct bytes name);
 
-/* Return how many bytes of results a search may hold now. */
+/* Return how many bytes of results a search may hold, once other commands have
+ * returned their part of the budget. */
 uint64_t search_bytes_max(const struct coord *coord);
+/* Return true if the budget lacks the bytes only because others hold it. */
+bool search_must_wait(const struct coord *coord, uint64_t bytes);
 /* Charge more bytes to the page. Return false if the budget lacks them. */
 bool search_reserve(const struct coord *coord, struct page *page,
                     uint64_t bytes);

@@ -93,6 +93,12 @@ coord_probe_scan_bytes(const struct node *node)
     return bytes;
 }
 
+void
+coord_probe_reserve(struct node *node, int64_t bytes)
+{
+    node->shared.reserved_bytes += (uint64_t)bytes;
+}
+
 /* A scan with a timer sleeps. This timer is not listed, so it never fires. */
 void
 coord_probe_hold_scans(struct node *node, bool is_held)

@@ -26,6 +26,8 @@ uint32_t coord_probe_scans(const struct node *node);
 uint64_t coord_probe_scan_bytes(const struct node *node);
 /* Give those no further steps, or let them go on. */
 void coord_probe_hold_scans(struct node *node, bool is_held);
+/* Take bytes of the temporary budget, or return them if negative. */
+void coord_probe_reserve(struct node *node, int64_t bytes);
 /* Return the reads that wait for holders, as their timer would. */
 void coord_probe_make_overdue(struct coord *coord);
 

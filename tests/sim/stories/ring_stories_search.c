@@ -344,12 +344,12 @@ count_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     *(uint64_t *)context += bytes.size;
 }
 
-/* Each of these searches returns 5 MB. */
-CASE(search, large_results_are_gathered_one_at_a_time)
+enum { LARGE = 50, BYTES = 100000 };
+
+/* Write 5 MB of documents whose `n` is 0. */
+static void
+write_large_documents(struct sim *sim)
 {
-    enum { CLIENTS = 8, LARGE = 50, BYTES = 100000 };
-    struct sim *sim = nodes_with_documents(1, 17);
-    uint64_t heard = 0, most = 0, all = (uint64_t)CLIENTS * LARGE * BYTES;
     struct buf line = {0};
 
     for (uint32_t i = 0; i < LARGE; i++) {
@@ -361,6 +361,16 @@ CASE(search, large_results_are_gathered_one_at_a_time)
         sim_say(sim, 0, 0, line.data);
         HEARS(sim, 0, 1, ":2\r\n");
     }
+    buf_deinit(&line);
+}
+
+CASE(search, large_results_are_gathered_one_at_a_time)
+{
+    enum { CLIENTS = 8 };
+    struct sim *sim = nodes_with_documents(1, 17);
+    uint64_t heard = 0, most = 0, all = (uint64_t)CLIENTS * LARGE * BYTES;
+
+    write_large_documents(sim);
     for (uint32_t i = 0; i < CLIENTS; i++)
         sim_send(sim, sim_connect(sim, 0, 0, &heard, NULL, count_bytes),
                  BYTES_LIT("FT.SEARCH i @n==0 LIMIT 0 100\r\n"));
@@ -371,8 +381,31 @@ CASE(search, large_results_are_gathered_one_at_a_time)
     cr_assert(ge(u64, heard, all));
     cr_assert(gt(u64, most, all / CLIENTS));
     cr_assert(lt(u64, most, all / 2));
-    buf_deinit(&line);
     sim_free(sim);
+}
+
+CASE(search, a_large_result_waits_for_the_temporary_budget)
+{
+    enum { HELD = 63 << 20 };
+
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        struct sim *sim = nodes_with_documents(nodes, 18);
+        uint64_t heard = 0;
+
+        write_large_documents(sim);
+        sim_set_setting(sim, SETTING_MAXMEMORY, "48mb");
+        coord_probe_reserve(sim_node(sim, 0), HELD);
+        sim_send(sim, sim_connect(sim, 0, 0, &heard, NULL, count_bytes),
+                 BYTES_LIT("FT.SEARCH i @n==0 LIMIT 0 100\r\n"));
+        SAYS(sim, 0, "FT.SEARCH i @n==0 LIMIT 0 100 TIMEOUT 500",
+             "-ERR Timeout limit was reached\r\n");
+        (void)sim_run_for(sim, 10000); /* longer than quorum-timeout-ms */
+        cr_assert(eq(u64, heard, 0));
+        coord_probe_reserve(sim_node(sim, 0), -HELD);
+        (void)sim_run_for(sim, 1000);
+        cr_assert(gt(u64, heard, LARGE * BYTES));
+        sim_free(sim);
+    }
 }
 
 CASE(search, timeout_ends_a_search_that_waits_for_its_primary)

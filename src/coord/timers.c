@@ -57,7 +57,7 @@ time_out(struct coord *coord, int64_t now_ms)
         } else if (due_ms <= now_ms && op->step == STEP_IN_SET &&
                    op->proof != NULL) {
             due_ms = now_ms + RETRY_MS; /* in case it must wait again */
-            dispatch(coord, leadership_time_out(op));
+            dispatch(coord, leadership_time_out(coord, op));
         } else if (due_ms <= now_ms) {
             dispatch(coord, outcome_of(op, OUTCOME_FAILED));
             continue;

@@ -70,7 +70,7 @@ static struct proof *
 begin_proof(struct coord *coord, const struct cmd_call *call)
 {
     struct sets *sets = coord->ordered.sets;
-    /* A set that is being handed over still serves its slots. */
+    /* Until a new generation is published, slots name the previous one. */
     size_t most = (size_t)sets->present.own_count + sets->before.own_count;
     struct proof *proof = NULL;
     struct local_set *local;
@@ -83,6 +83,7 @@ begin_proof(struct coord *coord, const struct cmd_call *call)
         if (proof == NULL)
             proof =
                 mem_must_zero(sizeof(*proof) + most * sizeof(struct question));
+        ASSERT(proof->count < most);
         proof->questions[proof->count++] = (struct question){
             local->set->id, local->run, rset_held_tenure(local->log),
             rset_begin_read(local->log, copies)};
@@ -147,8 +148,11 @@ leadership_prove(struct coord *coord, struct routing *routing,
 }
 
 struct outcome
-leadership_time_out(struct op *op)
+leadership_time_out(const struct coord *coord, struct op *op)
 {
+    /* A request that was held up, or seems so after a clock's step, arrives
+     * with almost no time left. The owners still need time to answer. */
+    if (op_age_ms(coord, op) < coord->timeout_ms / 2) return outcome_none();
     if (op->spec->route == CMD_ROUTE_PEER_SEARCH)
         return outcome_of(op, OUTCOME_FAILED);
     op->proof->is_over = true;

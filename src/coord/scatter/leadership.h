@@ -23,8 +23,9 @@ bool leadership_prove(struct coord *coord, struct routing *routing,
                       struct cmd_call *call, struct outcome *outcome);
 /* For an op in STEP_IN_SET that has a proof. The sets are locked. */
 WARN_UNUSED struct outcome leadership_poll(struct coord *coord, struct op *op);
-/* The op's deadline has come. */
-WARN_UNUSED struct outcome leadership_time_out(struct op *op);
+/* The op's deadline has come. Call again if it goes on waiting. */
+WARN_UNUSED struct outcome leadership_time_out(const struct coord *coord,
+                                               struct op *op);
 /* Return a number that changes when one of these slots gets another set or
  * tenure. Return 0 unless they are whole sets that this node leads. */
 uint64_t leadership_mark(struct coord *coord, const struct slot_bitmap *slots);

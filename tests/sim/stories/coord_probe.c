@@ -66,6 +66,34 @@ coord_probe_make_overdue(struct coord *coord)
 }
 
 uint32_t
+coord_probe_surplus_sets(const struct node *node)
+{
+    const struct sets *sets = node->workers[0].coord->ordered.sets;
+    const struct local_set *local;
+    uint32_t led = 0;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at)) != NULL;)
+        led += sets_id(sets, local->slots[0]) == local->set->id &&
+               sets_is_ordered(sets, local->slots[0]) &&
+               sets_primary(sets, local->slots[0]) == sets->self;
+    return led - (uint32_t)min_u64(led, sets->present.own_count);
+}
+
+uint32_t
+coord_probe_proofs(const struct node *node)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct op *op = node->workers[i].coord->oldest;
+
+        for (; op != NULL; op = op->newer)
+            count += op->step == STEP_IN_SET && op->proof != NULL;
+    }
+    return count;
+}
+
+uint32_t
 coord_probe_scans(const struct node *node)
 {
     size_t bytes = 0;

@@ -20,6 +20,11 @@ void coord_probe_end_avoidance(struct coord *coord);
 struct node;
 /* Occupy every place for a cross-node transaction, or free them again. */
 void coord_probe_fill_transactions(struct node *node, bool is_full);
+/* Return by how many the sets that the node leads exceed those that it has in
+ * the present generation. */
+uint32_t coord_probe_surplus_sets(const struct node *node);
+/* Count the node's ops that wait for a proof of leadership. */
+uint32_t coord_probe_proofs(const struct node *node);
 /* Count the node's scans that have begun or are queued. */
 uint32_t coord_probe_scans(const struct node *node);
 /* Return the bytes of their results so far. */

@@ -2,8 +2,10 @@
  * Stories of what can happen before and during a search. In the simulator, a
  * step of a scan takes a millisecond.
  */
+#include "base/lock_order.h"
 #include "sim/stories/coord_probe.h"
 #include "sim/stories/story.h"
+#include "sim/threads.h"
 
 #include <stdio.h>
 
@@ -78,6 +80,12 @@ scans_at(struct sim *sim, uint32_t node)
     return coord_probe_scans(sim_node(sim, node));
 }
 
+static uint32_t
+proofs_at(struct sim *sim, uint32_t node)
+{
+    return coord_probe_proofs(sim_node(sim, node));
+}
+
 static void
 hold_scan(struct sim *sim, uint32_t node)
 {
@@ -99,6 +107,13 @@ static uint32_t
 leader(struct sim *sim, uint32_t nodes)
 {
     return nodes > 1 ? primary_of(sim, 0, nodes, "d:100") : 0;
+}
+
+static void
+count_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)conn;
+    *(uint64_t *)context += bytes.size;
 }
 
 /* ---- leadership ---- */
@@ -194,6 +209,137 @@ CASE(search, it_sees_a_transaction_that_has_not_finished_everywhere)
         sim_slow(sim, 0, far, 1);
         (void)sim_run_for(sim, 300);
     }
+    sim_free(sim);
+}
+
+struct handover {
+    struct sim *sim;
+    uint32_t node;
+    bool is_stopped;
+};
+
+/* Stop a worker that has adopted a new generation, but not published it. */
+static int64_t
+stop_in_handover(void *context, uint32_t node, uint32_t worker)
+{
+    struct handover *handover = context;
+
+    if (handover->is_stopped || worker != 0 ||
+        lock_order.sets != SETS_HOLD_NONE ||
+        coord_probe_surplus_sets(sim_node(handover->sim, node)) == 0)
+        return SIM_GO_ON;
+    handover->node = node;
+    handover->is_stopped = true;
+    return SOON_MS;
+}
+
+/* Tokens give six nodes many sets, which become one when three nodes leave. */
+CASE(search, a_proof_covers_more_sets_than_the_next_generation_has)
+{
+    static const struct sim_ring tokens = {.replicas = 3,
+                                           .read_quorum = 2,
+                                           .write_quorum = 2,
+                                           .is_strict = true,
+                                           .vnodes = SIM_VNODES};
+    struct sim *sim = sim_new(&(struct sim_config){
+        .seed = 18, .nodes = 6, .workers = 2, .ring = &tokens});
+    struct handover handover = {.sim = sim};
+
+    becomes_quiet(sim, 6, UP_MS);
+    sim_interleave(with_documents(sim), stop_in_handover, &handover);
+    sim_say(sim, 0, 0,
+            "KULA.TOPOLOGY APPLY LEAVE node3:6379 node4:6379 node5:6379\r\n");
+    for (uint32_t ms = 0; ms < 10000 && !handover.is_stopped; ms++)
+        (void)sim_run_for(sim, 1);
+    cr_assert(handover.is_stopped);
+    sim_say(sim, handover.node, 1, "DBSIZE\r\n");
+    sim_say(sim, handover.node, 3, COUNT "\r\n");
+    cr_assert_str_eq(sim_hear(sim, handover.node, 1, 1), ":200\r\n");
+    cr_assert_str_eq(sim_hear(sim, handover.node, 3, 1), ALL);
+    sim_free(sim);
+}
+
+/* ---- timeouts ---- */
+
+/* A strict ring has no leases. With this timeout, a primary gets 262 ms for a
+ * request, which is too short for any node to count as silent. */
+static struct sim *
+impatient_ring(uint64_t seed)
+{
+    struct sim *sim = with_documents(ring_of(&STRICT, 3, seed));
+
+    sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "300");
+    (void)sim_run_for(sim, 5000);
+    return sim;
+}
+
+/* The primary's questions reach no other owner for so long. */
+static void
+delay_proofs(struct sim *sim, uint32_t primary, int64_t ms)
+{
+    sim_cut(sim, primary, (primary + 1) % 3, true);
+    sim_cut(sim, primary, (primary + 2) % 3, true);
+    (void)sim_run_for(sim, ms);
+    sim_heal(sim);
+}
+
+CASE(search, it_is_repeated_if_a_primary_gives_up_before_the_timeout)
+{
+    struct sim *sim = impatient_ring(19);
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+
+    sim_say(sim, node, 0, COUNT "\r\n");
+    delay_proofs(sim, primary, 280);
+    HEARS(sim, node, 1, ALL);
+    sim_free(sim);
+}
+
+/* The request reaches the primary 20 ms before its deadline. */
+CASE(search, a_request_that_was_held_up_still_waits_for_the_proof)
+{
+    static const char *const asked[] = {"DBSIZE\r\n", "KEYS d:100\r\n",
+                                        "SCAN 0 MATCH d:100 COUNT 9999\r\n"};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(asked); i++) {
+        struct sim *sim = impatient_ring(20);
+        uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+        uint64_t heard = 0;
+
+        sim_cut(sim, node, primary, true);
+        sim_send(sim, sim_connect(sim, node, 0, &heard, NULL, count_bytes),
+                 bytes_str(asked[i]));
+        (void)sim_run_for(sim, 240);
+        sim_heal(sim);
+        for (uint32_t ms = 0; ms < 20 && proofs_at(sim, primary) == 0; ms++)
+            (void)sim_run_for(sim, 1);
+        cr_assert(proofs_at(sim, primary) == 1, "%s", asked[i]);
+        sim_cut(sim, node, primary, true);
+        sim_cut(sim, (primary + 2) % 3, primary, true);
+        (void)sim_run_for(sim, 80);
+        cr_expect(heard == 0, "%s", asked[i]);
+        sim_heal(sim);
+        (void)sim_run_for(sim, SOON_MS);
+        cr_expect(heard > 0, "%s", asked[i]);
+        sim_free(sim);
+    }
+}
+
+/* After a reset, the node soon reaches the primary again. Its second worker
+ * takes longer than the timeout to connect. */
+CASE(search, it_waits_longer_for_a_primary_after_a_failure)
+{
+    struct sim *sim = with_documents(ring_with_spares(3, 3, 21));
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+    int64_t until_ms = sim_now_ms(sim) + 1600;
+
+    sim_reset_between(sim, node, primary);
+    (void)sim_run_for(sim, 10);
+    sim_say(sim, node, 1, COUNT "\r\n");
+    while (sim_now_ms(sim) < until_ms) {
+        sim_stall_worker(sim, node, 1, until_ms);
+        (void)sim_run_for(sim, 1);
+    }
+    cr_assert_str_eq(sim_hear(sim, node, 1, 1), ALL);
     sim_free(sim);
 }
 
@@ -335,13 +481,6 @@ CASE(search, scans_end_when_their_link_closes)
     (void)sim_run_for(sim, SOON_MS);
     cr_assert(eq(u32, scans_at(sim, primary), 0));
     sim_free(sim);
-}
-
-static void
-count_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
-{
-    (void)conn;
-    *(uint64_t *)context += bytes.size;
 }
 
 enum { LARGE = 50, BYTES = 100000 };

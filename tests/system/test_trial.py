@@ -80,6 +80,7 @@ def test_a_ring_that_loses_keys_fails(tmp_path):
 @pytest.mark.skipif(os.geteuid() != 0, reason="gdb may need root to attach")
 def test_an_early_end_leaves_stacks(tmp_path):
     require("gdb")
-    assert "maxmemory" in failed_trial(tmp_path, "--maxmemory 24mb")
+    # An empty node takes about 25 MiB. The ring must start, and then fill up.
+    assert "maxmemory" in failed_trial(tmp_path, "--maxmemory 28mb")
     assert "in fill" in next(tmp_path.glob("*/trial.state")).read_text()
     assert "\n#1 " in next(tmp_path.glob("*/node0.stacks")).read_text()

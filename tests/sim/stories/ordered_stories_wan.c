@@ -26,11 +26,11 @@ enum {
 static struct ordered_world world;
 
 static struct sim *
-start_sites(uint32_t nodes, uint32_t level)
+start_with_copies(uint32_t nodes, uint32_t level, uint32_t copies)
 {
     world = (struct ordered_world){.nodes = nodes,
                                    .level = level,
-                                   .ring = {.replicas = 3,
+                                   .ring = {.replicas = copies,
                                             .datacenters = 2,
                                             .wan_delay_ms = WAN_MS / 2,
                                             .scope = "local",
@@ -39,6 +39,12 @@ start_sites(uint32_t nodes, uint32_t level)
     cr_assert(world.failure[0] == '\0', "%s", world.failure);
     (void)sim_run_for(world.sim, 3000);
     return world.sim;
+}
+
+static struct sim *
+start_sites(uint32_t nodes, uint32_t level)
+{
+    return start_with_copies(nodes, level, 3);
 }
 
 /* Return how long the command takes on the node's lasting connection. */
@@ -389,6 +395,55 @@ CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
     (void)sim_run_for(sim, 10);
     (void)timed((primary + 2) % 6, "GET k", "$1\r\nb");
     sim_free(sim);
+}
+
+/* With two copies at home, all of the follower's relays are remote. */
+CASE(wan, a_remote_relay_does_not_answer_from_its_own_copy)
+{
+    for (uint32_t is_crash = 0; is_crash < 2; is_crash++) {
+        struct sim *sim = start_with_copies(4, 0, 2);
+        uint32_t primary =
+            ordered_number(&world, 0) == sets_primary(sim_sets(sim, 0), 0) ? 0
+                                                                           : 2;
+        uint32_t follower = 2 - primary;
+
+        STAYS(follower, "SET k a", OK);
+        (void)sim_run_for(sim, 2 * (int64_t)WAN_MS);
+        if (is_crash) {
+            sim_partition(sim, 1U << primary, DC2 & 0xf);
+        } else {
+            /* The relays must still reach the primary for the follower. */
+            sim_partition(sim, 1U << primary, 1U << follower);
+            (void)sim_run_for(sim, DETECTED_MS);
+        }
+        (void)timed(follower, "SET k b", OK);
+        if (is_crash) sim_crash(sim, primary, false);
+        (void)sim_run_for(sim, 10);
+        (void)timed(follower, "GET k", "$1\r\nb");
+        sim_free(sim);
+    }
+}
+
+/* Only one owner is cut off from the home. A neighbour relays its commands, and
+ * gets the replies before its feeder has the entries. */
+CASE(wan, a_nearby_relay_does_not_answer_from_its_own_copy)
+{
+    for (uint32_t pair = 0; pair < 6; pair++) {
+        struct sim *sim = start_sites(6, 0);
+        uint32_t node = 1 + pair / 2 * 2;
+
+        delay_all_but((node + 2 + pair % 2 * 2) % 6, 2 * (int64_t)WAN_MS);
+        sim_partition(sim, DC1 & 0x3f, 1U << node);
+        (void)sim_run_for(sim, DETECTED_MS);
+        for (uint32_t i = 1; i <= 5; i++) {
+            char expected[16];
+
+            (void)timed(node, "INCR n", ":");
+            (void)snprintf(expected, sizeof(expected), "$1\r\n%u", i);
+            (void)timed(node, "GET n", expected);
+        }
+        sim_free(sim);
+    }
 }
 
 /* ---- Feeders and traffic ---- */

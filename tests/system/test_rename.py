@@ -116,6 +116,10 @@ def test_a_node_without_a_bus_can_roll_back(make_node, tmp_path):
     path = str(tmp_path / "s")
     node = make_node("--appendonly", "yes", "--port", 0, "--unixsocket", path)
     node.client_options = {"unix_socket_path": path}
+    # As with a ring, a directory that this release founds is of its level.
+    server, node.server = node.server, old_server(LATEST)
+    node.start().kill()
+    node.server = server
     client = node.start().client()
     fill(client, "a", "SADD")
     client.rename("a", "b")

@@ -5,6 +5,7 @@
  *     u64 position | u64 count | u8 mask for the bitmap | bytes option ...
  */
 #include "coord/route.h"
+#include "coord/scatter/primary_slots.h"
 #include "coord/txn/cross_scan.h"
 #include "node/inside.h"
 #include "sim/sim.h"
@@ -19,8 +20,9 @@ static struct cmd_env *env;
 static void
 start_ring(void)
 {
+    /* With R = 1 the reply comes at once, without a proof of leadership. */
     static const struct sim_ring ring = {
-        .replicas = 3, .read_quorum = 2, .write_quorum = 2, .net_delay_ms = 1};
+        .replicas = 3, .read_quorum = 1, .write_quorum = 2, .net_delay_ms = 1};
     const char *reply;
 
     sim = sim_new(&(struct sim_config){
@@ -72,6 +74,7 @@ is_served(struct bytes head, struct wire_reader options)
     }
     client_init(&client, 0, 0);
     reply_init(&reply);
+    (void)primary_slots_own(env->coordinator->self); /* or it waits a turn */
     env->coordinator->run(env->coordinator->self, &call, false);
     ASSERT(reply.out.used > 0 && client.ops == NULL);
     has_names = is_accepted(buf_bytes(&reply.out));

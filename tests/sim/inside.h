@@ -97,6 +97,7 @@ struct sim_node {
     struct sim *sim;
     struct node *node; /* NULL: not started, or crashed */
     struct settings *settings;
+    bool is_set_by_command[SETTING_COUNT]; /* in this life */
     struct sim_worker workers[WORKERS_MAX];
     uint64_t life;   /* counts starts */
     uint64_t losses; /* see sim_losses() */

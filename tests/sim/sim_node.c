@@ -9,8 +9,10 @@
 #include "bus/busy.h"
 #include "cluster/replication/host/state.h"
 #include "cluster/topology/weights.h"
+#include "config/derived.h"
 #include "coord/waits.h"
 #include "node/inside.h"
+#include "node/services/settings/state.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/training.h"
 
@@ -70,8 +72,9 @@ effect_config_rewrite(void *self)
 static void
 effect_config_changed(void *self, enum setting id)
 {
-    (void)self;
-    (void)id;
+    struct sim_node *node = self;
+
+    node->is_set_by_command[id] = true;
 }
 
 static void
@@ -213,8 +216,34 @@ sim_set_setting(struct sim *sim, enum setting id, const char *value)
 {
     uint32_t i, count = sim->net != NULL ? sim->config.nodes : 1;
 
-    for (i = 0; i < count; i++)
+    for (i = 0; i < count; i++) {
         set(sim->nodes[i].settings, id, value);
+        sim->nodes[i].is_set_by_command[id] = false;
+    }
+}
+
+/* Settings outlive the process, as if its file were rewritten. A ring-wide
+ * value that no tick has published must not: one node's file would differ from
+ * the others', which only an operator can correct. */
+static void
+lose_unpublished_settings(struct sim_node *node)
+{
+    uint32_t row = 0;
+
+    if (node->node->ring == NULL) return;
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        const char *agreed;
+
+        if (settings_scope(id) != FOR_RING) continue;
+        agreed = ring_settings(node->node->ring)->agreed.text[row++];
+        if (!node->is_set_by_command[id]) continue;
+        node->is_set_by_command[id] = false;
+        if (agreed[0] != '\0') {
+            set(node->settings, id, agreed);
+        } else if (settings_can_derive(id)) {
+            settings_unset(node->settings, id);
+        }
+    }
 }
 
 static void
@@ -226,7 +255,7 @@ set_named(struct settings *settings, const char *name, const char *value)
 }
 
 static void
-ring_settings(struct sim_node *node, const struct sim_ring *ring)
+set_from_ring(struct sim_node *node, const struct sim_ring *ring)
 {
     char text[16];
 
@@ -296,7 +325,7 @@ inside_node_init(struct sim *sim, uint32_t index)
         memcpy(node->hash_seed, (uint8_t[]){1, 2, 3}, 3);
         return;
     }
-    ring_settings(node, ring);
+    set_from_ring(node, ring);
     for (i = 0; i < sizeof(node->hash_seed); i++)
         node->hash_seed[i] = (uint8_t)rng_next(&sim->rng);
     node->offset_ms = either_way(&sim->rng, ring->clock_offset_ms);
@@ -470,6 +499,7 @@ end(struct sim *sim, uint32_t index, bool silent)
     inside_close_all(sim, index, silent);
     if (sim->net != NULL) net_node_gone(sim, index, silent);
     record_waits(node->node);
+    lose_unpublished_settings(node);
     node_free(node->node);
     node->node = NULL;
     log_node_forget(sim, index);

@@ -62,6 +62,20 @@ def lags(node):
     return {dc["name"]: dc["lag_ms"] for dc in status(node)["datacenters"]}
 
 
+@pytest.mark.full
+def test_a_restart_with_another_home_is_reported_and_corrected(make_ring):
+    ring, (east,), (west,) = start_two(make_ring, 1, "--write-quorum", 1,
+                                       "--home-datacenter", "east")
+    ring.start()
+    west.kill()
+    west.options += ["--home-datacenter", "west"]
+    west.start()
+    wait_for(lambda: "another scope or home" in east.ctl("status").stdout)
+    assert east.ctl("config", "set", "home-datacenter", "east").returncode == 0
+    wait_for(lambda: west.info("ring")["home_datacenter"] == "east")
+    ring.wait_healthy()
+
+
 @pytest.mark.ci
 def test_settings_and_lag_are_reported(make_ring):
     ring, (east,), (west,) = start_two(make_ring, 1, "--write-quorum", 1)

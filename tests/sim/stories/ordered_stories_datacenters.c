@@ -157,6 +157,20 @@ CASE(ordered_sites, the_primary_stays_at_home)
     sim_free(sim);
 }
 
+CASE(ordered_sites, a_crash_loses_a_home_that_was_not_published)
+{
+    struct sim *sim = start_sites();
+
+    SAYS(sim, 1, "CONFIG SET home-datacenter dc2", OK);
+    sim_crash(sim, 1, false);
+    sim_start(sim, 1);
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+    for (uint32_t node = 0; node < NODES; node++)
+        SAYS(sim, node, "CONFIG GET home-datacenter",
+             "*2\r\n$15\r\nhome-datacenter\r\n$3\r\ndc1\r\n");
+    sim_free(sim);
+}
+
 CASE(ordered_sites, lag_follows_the_slowest_member)
 {
     struct sim *sim = start_sites();

@@ -106,7 +106,7 @@ $(sources_stamp):
 	@$(MKDIR_P) src && rm -f src/*.sources && : >$@
 
 # Only the objects that print the commit are compiled again when it changes.
-commit := $(shell $(top_srcdir)/utils/revision commit)
+commit := $(or $(KULA_COMMIT),$(shell $(top_srcdir)/utils/revision commit))
 commit_stamp := src/$(or $(commit),unknown).commit
 MOSTLYCLEANFILES += src/*.commit
 $(commit_stamp):

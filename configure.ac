@@ -176,6 +176,7 @@ AM_CONDITIONAL([HAVE_LIBURING], [test "x$use_liburing" = xyes])
 AM_CONDITIONAL([HAVE_HIREDIS], [test "x$use_hiredis" = xyes])
 AM_CONDITIONAL([HAVE_CRITERION], [test "x$use_criterion" = xyes])
 
+AC_ARG_VAR([KULA_COMMIT], [the commit that --version names (default: ask git)])
 AC_SUBST([KULA_BASE_CFLAGS])
 AC_SUBST([KULA_LDFLAGS])
 AC_SUBST([KULA_DEFINES])

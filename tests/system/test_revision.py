@@ -1,6 +1,7 @@
 """--version names the commit, whichever way the source has travelled."""
 
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -8,9 +9,10 @@ from harness import CTL, SERVER, TOP, run
 
 
 def test_programs_name_the_commit():
-    known = bool(run(TOP / "utils/revision", "commit").stdout)
+    stamp, = Path(SERVER).parent.glob("*.commit")
     for program in SERVER, CTL:
-        assert (" commit=" in run(program, "--version").stdout) == known
+        named = run(program, "--version").stdout.partition(" commit=")[2]
+        assert (named.strip() or "unknown") == stamp.stem
 
 
 def test_commit_of_a_clone_and_of_its_exports(tmp_path):

@@ -126,6 +126,7 @@ def test_long_gates_compile_first(tmp_path, gate, checks):
     before, _, after = trace.partition(" check-unsanitized ")
     assert all(word in before for word in (
         "releases.py", "thread-programs", " lint ", "check-bugs"))
+    assert "KULA_COMMIT=test" in before, "a commit would defeat --resume"
     assert " -j " not in after and "configure" not in after
     assert " ".join(re.findall(r" check-(?!bugs|programs)(\w+)", trace)) \
         == checks

@@ -24,6 +24,8 @@ def test_counts_come_from_the_tree():
         "Swarms": count("tests/sim/swarms/*swarm.c"),
         "Planted bugs": count("tests/sim/bugs/**/*.patch"),
         "Fuzz targets": count("tests/fuzz/fuzz_*.c")}
+    least, = re.findall(r"over\s+(\d+)\s+planted", (TOP / "README").read_text())
+    assert 0 < count("tests/sim/bugs/**/*.patch") - int(least) <= 100
 
 
 @pytest.mark.full

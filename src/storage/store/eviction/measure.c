@@ -6,7 +6,6 @@
 
 #include "base/memory.h"
 #include "storage/store/eviction/overhead.h"
-#include "storage/store/eviction/pressure.h"
 #include "storage/store/store.h"
 
 void

@@ -176,7 +176,8 @@ def test_capacity_is_plotted(virtual_cores):
 
 @pytest.mark.release
 def test_the_years_are_plotted():
-    done = run(SERVER.parents[1] / "tests/sim/age_swarm", timeout=600)
+    done = run(SERVER.parents[1] / "tests/sim/age_swarm", "--long", 0,
+               timeout=600)
     assert "Time to add a node" in labels("years", done.stdout)
 
 

@@ -200,7 +200,8 @@ def test_serves_a_stopped_node_and_moves_the_client_port(tmp_path):
             hosts.sh(f"sed -i 's/^tls-port {old}/tls-port {new}/' shop/ring; "
                      f"{DEPLOY}")
         hosts.sh(f"{DEPLOY} --restart")
-        status = hosts.sh("kula-ctl --ring shop/ring status")
+        # The other nodes learn of the last one's port by gossip.
+        status = hosts.sh("kula-ctl --ring shop/ring status --wait")
         assert all(f"{host}:6381 " in status for host in hosts.addresses)
         assert "running" not in hosts.sh("ls /etc/netns/*/kula")
 

@@ -2,11 +2,23 @@
  * Measure the store's memory: the overhead that maxmemory.c counts beside the
  * data (overhead.h), and the figures for INFO.
  */
-#include "storage/store/state.h"
+#include "storage/store/eviction/measure.h"
 
 #include "base/memory.h"
 #include "storage/store/eviction/overhead.h"
 #include "storage/store/store.h"
+
+int64_t
+store_data_bytes(const struct store *store)
+{
+    return data_bytes(store);
+}
+
+int64_t
+store_used_bytes(const struct store *store)
+{
+    return used_bytes(store);
+}
 
 void
 store_note_memory(struct store *store, uint64_t host_bytes,
@@ -43,7 +55,7 @@ uint64_t
 store_needed_bytes(const struct store *store, uint64_t bytes)
 {
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
-    uint64_t used = (uint64_t)store_used_bytes(store), live = mem_live_bytes();
+    uint64_t used = (uint64_t)used_bytes(store), live = mem_live_bytes();
 
     live -= min_u64(live, bytes + heap_away_bytes(store->heap));
     return max_u64(live, max_bytes > 0 ? min_u64(used, max_bytes) : used);
@@ -74,7 +86,7 @@ charge(struct store *store, uint64_t bytes, uint64_t rss_bytes)
 {
     struct overhead *overhead = &store->evictor.overhead;
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
-    uint64_t data = (uint64_t)store_data_bytes(store), charged;
+    uint64_t data = (uint64_t)data_bytes(store), charged;
 
     /* Simulated nodes share a heap, and have no host. */
     if (overhead->host_bytes > 0)
@@ -92,7 +104,7 @@ charge(struct store *store, uint64_t bytes, uint64_t rss_bytes)
 void
 store_measure(struct store *store, uint64_t rss_bytes)
 {
-    int64_t other = (int64_t)rss_bytes - store_data_bytes(store) -
+    int64_t other = (int64_t)rss_bytes - data_bytes(store) -
                     (int64_t)heap_idle_bytes(store->heap) -
                     (int64_t)heap_released_bytes(store->heap);
     int64_t before =
@@ -119,7 +131,7 @@ store_stats(const struct store *store, struct store_stats *stats)
         heap_idle_bytes(store->heap) + heap_away_bytes(store->heap);
     stats->table_bytes = (uint64_t)atomic_load(&store->table_bytes) +
                          store->slot_count * sizeof(struct slot);
-    stats->used_bytes = (uint64_t)store_used_bytes(store);
+    stats->used_bytes = (uint64_t)used_bytes(store);
     stats->relocations = atomic_load(&store->relocations);
 }
 

@@ -10,6 +10,7 @@
 #include "cluster/replication/host/sets.h"
 #include "node/services/service/api.h"
 #include "redis/pubsub/lanes.h"
+#include "sim/inside.h"
 #include "sim/swarms/message_clients.h"
 #include "sim/swarms/message_timers.h"
 #include "support/plain.h"
@@ -136,6 +137,18 @@ may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
     return nodes;
 }
 
+/* sim_call() would let the time pass unwatched, and the oracles would not know
+ * of a node that lags meanwhile. */
+static void
+shut_down(struct message_clients *clients, uint32_t node)
+{
+    struct sim *sim = clients->world->sim;
+
+    sim_say(sim, node, CALL_CONNS - 1, "SHUTDOWN\r\n");
+    for (int ms = 0; sim_is_up(sim, node) && ms < HANG_MS; ms++)
+        message_clients_wait(clients, 1);
+}
+
 static void
 inject(struct message_clients *clients, uint32_t fault, uint32_t node,
        int64_t ms)
@@ -155,7 +168,7 @@ inject(struct message_clients *clients, uint32_t fault, uint32_t node,
         break;
     case RESET: sim_reset_between(sim, node, other); break;
     case CUT: sim_cut(sim, node, other, true); break;
-    case SHUTDOWN: (void)sim_call(sim, node, "SHUTDOWN"); break;
+    case SHUTDOWN: shut_down(clients, node); break;
     default: sim_crash(sim, node, roll(clients->world, 2) == 0); break;
     }
     if (fault == CRASH) message_clients_note_death(clients, node);

@@ -1,6 +1,7 @@
 /*
  * Scripted scenarios of ordered replication with commit logs.
  */
+#include "cluster/member/layout.h"
 #include "cluster/replication/host/recovered.h"
 #include "cluster/replication/host/state.h"
 #include "coord/coord.h"
@@ -345,6 +346,92 @@ CASE(ordered_log, a_member_that_starts_on_a_full_disk_can_leave)
     cr_assert(!sim_is_up(sim, 3)); /* it exits once it is removed */
     has_keys(sim, 0, 100, "v");
     end();
+}
+
+static const struct layout *
+layout_at(uint32_t node)
+{
+    return members_layout(sim_members(world.sim, node));
+}
+
+static bool
+is_in_set(const struct ring_sets *sets, uint32_t slot, uint32_t node)
+{
+    return ring_set_member_index(ring_sets_of_slot(sets, slot),
+                                 ordered_number(&world, node)) >= 0;
+}
+
+/* Return the reply. Unlike apply_change(), this may be refused. */
+static const char *
+try_remove(uint32_t asked, uint32_t number)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY REMOVE %u", number);
+    return sim_call(world.sim, asked, line);
+}
+
+/* A key has two copies, and one of its owners leaves. The leaver is off the
+ * owner list, but still in the replica set or in the one before. Of the new
+ * owners, one has a full disk. So the other may have the last copy. */
+static void
+lose_leaver_and_holder(bool has_new_set)
+{
+    struct sim *sim = start_of(4, 4, LOG_SYNC_EVERYSEC);
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot;
+    uint32_t leaver = 3, full = 0, holder, leaver_number, holder_number;
+    int64_t until_ms;
+    const char *reply;
+
+    apply_change("REPLICAS", 2);
+    settle();
+    SAYS(sim, 0, "SET k old", "+OK\r\n");
+    while (!is_in_set(layout_at(0)->sets, slot, leaver))
+        leaver--;
+    leaver_number = ordered_number(&world, leaver);
+    apply_change("LEAVE", leaver_number);
+    until_ms = sim_now_ms(sim) + UP_MS;
+    while (layout_at(0)->current == NULL ||
+           ring_list_owns(&layout_at(0)->current[slot], leaver_number) ||
+           (has_new_set && is_in_set(layout_at(0)->sets, slot, leaver))) {
+        cr_assert(sim_now_ms(sim) < until_ms);
+        (void)sim_run_for(sim, 1);
+    }
+    for (holder = 3;
+         holder == leaver || !is_in_set(layout_at(0)->sets, slot, holder);)
+        holder--;
+    while (full == leaver || !is_in_set(layout_at(0)->sets, slot, full))
+        full++;
+    holder_number = ordered_number(&world, holder);
+    restart_on_full_disk(full);
+    cr_assert(is_in_set(layout_at(holder)->sets, slot, leaver) != has_new_set);
+    if (!has_new_set) SAYS(sim, holder, "SET k new", "+OK\r\n");
+
+    sim_crash(sim, leaver, false);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(try_remove(holder, leaver_number)[0] != '-');
+    (void)sim_run_for(sim, 2000);
+    cr_assert(layout_is_removed(layout_at(full), leaver_number));
+    sim_crash(sim, holder, false);
+    (void)sim_run_for(sim, 8000);
+    reply = try_remove(full, holder_number);
+    cr_assert(strstr(reply, "only copies") != NULL, "%s", reply);
+
+    sim_disk(sim, full)->room_bytes = 0;
+    sim_start(sim, holder);
+    SAYS_SOON(sim, full, "GET k",
+              has_new_set ? "$3\r\nold\r\n" : "$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
+CASE(ordered_log, a_removed_member_of_a_set_counts_as_down)
+{
+    lose_leaver_and_holder(false);
+}
+
+CASE(ordered_log, a_removed_member_of_the_set_before_counts_as_down)
+{
+    lose_leaver_and_holder(true);
 }
 
 /* During a join, sets have four voters, and elect with three. */

@@ -2,6 +2,7 @@
  * Indirect collections on disk. Two stores get the same changes. One of them
  * moves its collections to disk, loads them and compacts its log in between.
  */
+#include "base/err.h"
 #include "base/lock_order.h"
 #include "storage/persist/footer.h"
 #include "storage/persist/recovery.h"
@@ -9,6 +10,7 @@
 #include "storage/store/collections/cold_collection.h"
 #include "storage/store/overwrite.h"
 #include "storage/store/tier.h"
+#include "storage/types/tree.h"
 #include "support/case.h"
 #include "support/scaled.h"
 #include "tier_bed.h"
@@ -416,6 +418,37 @@ CASE(cold_collections, recovery_keeps_the_limit_within_a_group)
     cr_expect(le(u64, resident_bytes(copy), LIMIT));
     expect_equal(copy, store, WALL);
     store_free(copy);
+    store_free(store);
+    bed_end(&bed);
+}
+
+CASE(cold_collections, one_that_has_just_been_loaded_is_not_evicted)
+{
+    struct store *store = make_store(SLOTS, true);
+    const struct store_key key = key_at(store, 3);
+    const int64_t later = WALL + 5000; /* one just written would stay */
+    struct cold_piece piece;
+    struct cold_load load;
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    grow(store, &bed, 3, 20 * LONG_ELEMENTS, WALL);
+    make_cold(&bed, &key);
+    while (store->pool.garbage_count > 0)
+        (void)tree_sweep(&store->pool, UINT32_MAX);
+    cr_assert(disk_tier_begin_load(store, &key, &load));
+    while (cold_load_next(&load, &piece))
+        read_piece(&bed, &load);
+    store_limit(store, (uint64_t)store_used_bytes(store) * 3 / 4,
+                POLICY_ALLKEYS_LRU);
+    cr_assert(eq(int, store_make_room(store, 0, later), ERR_OK));
+    /* The search found nothing to move. With all slots, it would now pause. */
+    cr_assert(store->is_tier_spent);
+    store->evictor.vain_pause_ms = 1000;
+    cr_assert(finish_load(&bed, &key, &load));
+    cr_expect(eq(int, store_make_room(store, 0, later), ERR_OK));
+    cr_expect(eq(u64, store->evicted, 0));
+    cr_expect(is_cold(store, &key));
     store_free(store);
     bed_end(&bed);
 }

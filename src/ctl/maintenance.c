@@ -289,6 +289,11 @@ print_level(const struct ctl *ctl, const redisReply *state, bool is_ok)
         json_finish(&json);
     } else if (level >= supported) {
         buf_must_printf(&out, "Feature level %lld: up to date.\n", level);
+        if (supported < FEATURE_LEVEL_MAX)
+            buf_must_printf(&out,
+                            "But the nodes run an older release than kula-ctl. "
+                            "For level %d, restart them with the new one.\n",
+                            FEATURE_LEVEL_MAX);
     } else {
         buf_must_printf(&out, "Feature level %lld of %lld: %s\n", level,
                         supported,

@@ -260,6 +260,7 @@ def test_a_mixed_ring_does_not_write_an_unchanged_library(old_ring):
 
 def test_the_raise_needs_every_node_and_is_final(old_ring, old):
     ring = old_ring(3)
+    assert "restart them" in ring[0].ctl("upgrade", "finalize", "--yes").stdout
     for node in ring[:2]:
         switch(ring, node, SERVER)
     for node in ring:

@@ -175,9 +175,9 @@ verdict_name(struct datum row)
 static struct verdict_text
 verdict_place(const struct verdict_input *input, struct datum row)
 {
-    struct verdict_text place = has_only_address(row)
-                                    ? (struct verdict_text){"a new node"}
-                                    : verdict_name(row);
+    const struct verdict_text unnamed = {"a new node"};
+    struct verdict_text place =
+        has_only_address(row) ? unnamed : verdict_name(row);
     const char *host = datum_text(row, "host");
     size_t used = strlen(place.text);
 

@@ -79,7 +79,7 @@ check_wanted(struct coord *coord, struct op *op)
 static void
 send_cancel(struct coord *coord, const struct op *part)
 {
-    char id[sizeof(part->id)];
+    char id[sizeof(part->id)] = {0};
     const struct bytes args[] = {BYTES_LIT("kula.search_cancel"),
                                  bytes_of(id, sizeof(id))};
     struct client nobody = {.proto = 2};

@@ -80,12 +80,15 @@ def blip(trial):
     try:
         for seconds in BLIP_SECONDS:
             time.sleep(3)
-            end = time.monotonic() + seconds
+            began = time.monotonic()
             ring.partition(lost)
             for one in ring if seconds == max(BLIP_SECONDS) else []:
                 ring.partition([node for node in ring if node.zone == one.zone])
-            time.sleep(max(0, end - time.monotonic()))
+            time.sleep(max(0, began + seconds - time.monotonic()))
             ring.heal()
+            # A busy machine stretches a cut, maybe past sloppy-after-ms.
+            trial.figures.append(f"blip: a cut of {seconds} s lasted "
+                                 f"{time.monotonic() - began:.1f} s")
             trial.advance()
     finally:
         for loop in loops:

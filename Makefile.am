@@ -259,6 +259,16 @@ check-sanitize: sanitize-programs
 	    $(sanitize_programs) $(sanitize_scripts) \
 	    $(filter tests/system/%,$(check_scripts))
 
+# For a build with CC=clang, --enable-coverage and --enable-checked. Counting
+# slows the programs, so a failed test does not prevent the report.
+coverage: server-programs check-programs
+	@rm -rf counts && mkdir counts
+	-@$(RUN_TESTS) $(check_PROGRAMS) $(scripts)
+	@llvm-profdata merge -sparse -o counts/all.profdata counts/*.profraw
+	@llvm-cov report -instr-profile counts/all.profdata \
+	    -show-region-summary=false -show-branch-summary=false \
+	    src/kula-server -object src/kula-ctl $(top_srcdir)/src
+
 check-bugs: check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) tests/sim/check-bugs
 
@@ -296,12 +306,12 @@ compile_commands.json: Makefile $(sources_stamp)
 	    $(top_srcdir)/utils/lint/compile-commands >$@.new && mv $@.new $@
 
 clean-local:
-	rm -rf tests/logs
+	rm -rf tests/logs counts
 
 .PHONY: check-programs thread-programs check-core check-sanitize \
 	server-programs unsanitized-programs check-servers check-unsanitized \
 	sanitize-programs check-bugs check-threads check-long lint \
-	emulated-programs check-emulated
+	emulated-programs check-emulated coverage
 
 # ---- by profile ----------------------------------------------------------
 

@@ -16,7 +16,8 @@ AC_ARG_ENABLE([sanitize],
     [build with sanitizers: address,undefined or thread; without jemalloc])],
   [], [enable_sanitize=no])
 AC_ARG_ENABLE([coverage],
-  [AS_HELP_STRING([--enable-coverage], [count which lines run (gcov)])],
+  [AS_HELP_STRING([--enable-coverage],
+    [count which lines run; with clang, see `make coverage'])],
   [], [enable_coverage=no])
 AC_ARG_ENABLE([fuzz],
   [AS_HELP_STRING([--enable-fuzz],
@@ -103,8 +104,15 @@ AS_IF([test "x$sanitize" = xno], [
   KULA_LDFLAGS="$SANITIZE_FLAGS"
 ])
 AS_IF([test "x$enable_coverage" = xyes], [
-  KULA_BASE_CFLAGS="$KULA_BASE_CFLAGS --coverage"
-  KULA_LDFLAGS="$KULA_LDFLAGS --coverage"
+  dnl Tests kill their servers, and gcov writes its counts only at the exit.
+  dnl clang can keep them in a mapped file, one for each program.
+  AS_CASE([$($CC --version)], [*clang*], [
+    counting="-fprofile-instr-generate=$PWD/counts/%c%m.profraw"
+    KULA_BASE_CFLAGS="$KULA_BASE_CFLAGS -fcoverage-mapping -Qunused-arguments \
+-fprofile-update=atomic -mllvm -runtime-counter-relocation"
+  ], [counting=--coverage])
+  KULA_BASE_CFLAGS="$KULA_BASE_CFLAGS $counting"
+  KULA_LDFLAGS="$KULA_LDFLAGS $counting"
 ])
 
 KULA_DEFINES="-D_GNU_SOURCE"

@@ -251,7 +251,8 @@ check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
 # The long cases of the slow programs run under a sanitizer only for a release.
-shortened = $(if $(call from_release,1),, \
+# The ten years of age_swarm never do: they would take an hour.
+shortened = $(if $(call from_release,1),tests/sim/age_swarm, \
 	$(unsanitized_programs) $(filter tests/sim/%,$(check_PROGRAMS)))
 
 check-sanitize: sanitize-programs

@@ -261,10 +261,10 @@ check-sanitize: sanitize-programs
 	    $(filter tests/system/%,$(check_scripts))
 
 # For a build with CC=clang, --enable-coverage and --enable-checked. Counting
-# slows the programs, so a failed test does not prevent the report.
-coverage: server-programs check-programs
+# makes the programs several times slower, so this runs the first gate's tests.
+coverage:
 	@rm -rf counts && mkdir counts
-	-@$(RUN_TESTS) $(check_PROGRAMS) $(scripts)
+	@KULA_QUICK=1 $(MAKE) --no-print-directory check-unsanitized
 	@llvm-profdata merge -sparse -o counts/all.profdata counts/*.profraw
 	@llvm-cov report -instr-profile counts/all.profdata \
 	    -show-region-summary=false -show-branch-summary=false \

@@ -251,7 +251,7 @@ class Runner:
                 return
             self.remember(key, files, cases)
         if cases:
-            self.record(cases, f"  {BUILD.name:8}"
+            self.record(cases, f"  {BUILD.name:7} "
                         f"{name_of(job.tests[0]) + job.suffix:36}"
                         f"{results.totals(cases):>21}{text}")
 

@@ -251,7 +251,7 @@ check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
 # The long cases of the slow programs run under a sanitizer only for a release.
-# The ten years of age_swarm never do: they would take an hour.
+# age_swarm stays short even then, since its ten years would take an hour.
 shortened = $(if $(call from_release,1),tests/sim/age_swarm, \
 	$(unsanitized_programs) $(filter tests/sim/%,$(check_PROGRAMS)))
 

@@ -22,8 +22,8 @@ from releases import (HIGHEST_LEVEL, finalize, level, restore, restore_ring,
 EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
 # These share the data and the folders of level4_data.py.
 LARGE_FIXTURES = pytest.mark.parametrize("old", range(4, 11))
-# The fixtures' provisional writes are older than the default, so a primary may
-# ignore those that reach it after its election.
+# The fixtures' provisional writes are older than the default forget-after, so
+# a primary may ignore those that reach it after its election.
 NEVER_FORGET = "--forget-after", 2_000_000_000
 
 

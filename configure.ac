@@ -34,9 +34,6 @@ AC_ARG_ENABLE([lto],
   [AS_HELP_STRING([--disable-lto],
     [optimise each file by itself: builds faster, runs slower])],
   [], [enable_lto=yes])
-AC_ARG_WITH([liburing],
-  [AS_HELP_STRING([--without-liburing], [do without io_uring])],
-  [], [with_liburing=check])
 AC_ARG_WITH([systemdsystemunitdir],
   [AS_HELP_STRING([--with-systemdsystemunitdir=DIR],
     [where the systemd unit goes @<:@PREFIX/lib/systemd/system@:>@])],
@@ -147,19 +144,10 @@ AS_IF([test "x$sanitize" = xno], [
   use_jemalloc=yes
   KULA_DEFINES="$KULA_DEFINES -DKULA_JEMALLOC"
 ])
-use_liburing=no
-AS_IF([test "x$with_liburing" != xno], [
-  PKG_CHECK_MODULES([LIBURING], [liburing >= 2.3], [use_liburing=yes], [
-    AS_IF([test "x$with_liburing" = xyes],
-      [AC_MSG_ERROR([liburing was asked for and not found])])
-  ])
-])
-AS_IF([test "x$use_liburing" = xyes],
-  [KULA_DEFINES="$KULA_DEFINES -DKULA_LIBURING"])
+PKG_CHECK_MODULES([LIBURING], [liburing >= 2.3])
+PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14.0])
 
-dnl kula-ctl and some tests need hiredis; Criterion is for unit tests.
-PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14.0],
-  [use_hiredis=yes], [use_hiredis=no])
+dnl Only the unit tests need Criterion.
 PKG_CHECK_MODULES([CRITERION], [criterion >= 2.4.0],
   [use_criterion=yes], [use_criterion=no])
 dnl See tests/support/case.h.
@@ -180,8 +168,6 @@ AS_IF([test "x$enable_lto$sanitize$enable_coverage$GCC" = xyesnonoyes], [
 AS_IF([test -n "$LTO_FLAGS"], [use_lto=yes], [use_lto=no])
 
 AM_CONDITIONAL([FUZZ], [test "x$enable_fuzz" = xyes])
-AM_CONDITIONAL([HAVE_LIBURING], [test "x$use_liburing" = xyes])
-AM_CONDITIONAL([HAVE_HIREDIS], [test "x$use_hiredis" = xyes])
 AM_CONDITIONAL([HAVE_CRITERION], [test "x$use_criterion" = xyes])
 
 AC_ARG_VAR([KULA_COMMIT], [the commit that --version names (default: ask git)])
@@ -201,7 +187,6 @@ AC_MSG_NOTICE([
     compiler      $CC $CFLAGS
     prefix        $prefix
     jemalloc      $use_jemalloc
-    io_uring      $use_liburing
     across files  $use_lto (optimisation)
     sanitizers    $sanitize
     coverage      $enable_coverage
@@ -209,5 +194,4 @@ AC_MSG_NOTICE([
     slow asserts  $enable_checked
     -Werror       $enable_werror
     criterion     $use_criterion (for make check)
-    hiredis       $use_hiredis (for kula-ctl, make check)
 ])

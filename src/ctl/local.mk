@@ -1,4 +1,3 @@
-if HAVE_HIREDIS
 bin_PROGRAMS += src/kula-ctl
 nodist_src_kula_ctl_SOURCES = src/ctl/manual_lines.c
 $(ctl_OBJECTS): AM_CPPFLAGS += $(HIREDIS_CFLAGS)
@@ -7,7 +6,6 @@ thread-programs check-sanitize: src/kula-ctl
 src_kula_ctl_LDADD = $(ctl_OBJECTS) src/libkulaos.a src/libkula.a \
 	$(HIREDIS_LIBS) $(LZF_LIBS) $(JEMALLOC_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) \
 	$(JSON_LIBS) $(LZ4_LIBS) $(ZSTD_LIBS) -lm
-endif
 dist_man_MANS += utils/kula-ctl.1
 CLEANFILES += src/ctl/manual_lines.c
 

@@ -195,8 +195,3 @@ class Ring(servers.Ring):
             if node.is_running():
                 node.timeout = 30
                 node.stop()
-
-
-def run_tests(names):
-    script.require(servers.CTL.exists(), "kula-ctl was not built (no hiredis)")
-    script.run_tests(names)

@@ -8,11 +8,11 @@ import sys
 
 sys.dont_write_bytecode = True
 
-import ring as rings  # noqa: E402
 import test_ctl as ctl  # noqa: E402
 import test_save as save  # noqa: E402
 from ports import free_port  # noqa: E402
-from script import Server, check, new_folder, wait_until  # noqa: E402
+from script import (Server, check, new_folder,  # noqa: E402
+                    run_tests, wait_until)
 
 
 def start_ring(ports, dirs):
@@ -83,4 +83,4 @@ def test_backup_begins_a_ring():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

@@ -28,8 +28,8 @@ import ring as rings  # noqa: E402
 from ports import free_port  # noqa: E402
 from ring import PATIENT, Node, Ring  # noqa: E402
 from ring_load import Load  # noqa: E402
-from script import (MIB, SANITIZED, check, new_folder, pairs,  # noqa: E402
-                    scaled, wait_until)
+from script import (MIB, SANITIZED, check,  # noqa: E402
+                    new_folder, pairs, run_tests, scaled, wait_until)
 
 dice = random.Random(int(os.environ.get("KULA_SEED", "1")))
 HEAD_BYTES = 48
@@ -517,4 +517,4 @@ def test_peer_that_does_not_read():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

@@ -22,7 +22,7 @@ import resp  # noqa: E402
 import ring as rings  # noqa: E402
 from cases import full_only, skip  # noqa: E402
 from history import Op, Violation, verify  # noqa: E402
-from script import LONG, SANITIZED, check, wait_until  # noqa: E402
+from script import LONG, SANITIZED, check, run_tests, wait_until  # noqa: E402
 
 SCALE = int(os.environ.get("KULA_SCALE", 1))
 IS_SANITIZED = "thread" in SANITIZED
@@ -448,4 +448,4 @@ def test_full_cache_with_disk_tier_and_compaction():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

@@ -13,7 +13,7 @@ import time
 sys.dont_write_bytecode = True
 
 import ring as rings  # noqa: E402
-from script import MIB, check, scaled, wait_until  # noqa: E402
+from script import MIB, check, run_tests, scaled, wait_until  # noqa: E402
 
 SECONDS = float(os.environ.get("KULA_SECONDS", scaled(0, 3600)))
 LIMITS = (96, 64, 96)
@@ -95,4 +95,4 @@ def test_full_ring():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

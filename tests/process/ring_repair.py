@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 
 import ring as rings  # noqa: E402
 from ring import Ring  # noqa: E402
-from script import LONG, check, scaled  # noqa: E402
+from script import LONG, check, run_tests, scaled  # noqa: E402
 
 KEYS = scaled(10_000, 1_000_000)
 REPAIR_MAX = 16 * 1024  # the bytes of the repair itself
@@ -143,4 +143,4 @@ def test_repair():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

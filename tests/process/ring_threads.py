@@ -10,7 +10,7 @@ import threading
 sys.dont_write_bytecode = True
 
 import ring as rings  # noqa: E402
-from script import check, wait_until  # noqa: E402
+from script import check, run_tests, wait_until  # noqa: E402
 
 CLIENTS, ROUNDS = 6, 5
 KEYS = 300
@@ -107,4 +107,4 @@ def test_threads_of_a_ring():
 
 
 if __name__ == "__main__":
-    rings.run_tests(globals())
+    run_tests(globals())

@@ -20,7 +20,7 @@ import cases  # noqa: E402
 import resp  # noqa: E402
 from ports import free_port, is_free  # noqa: E402
 from script import (HANG, SANITIZED, Server, check, new_folder,  # noqa: E402
-                    pairs, require, run_tests, wait_until)
+                    pairs, run_tests, wait_until)
 from servers import CTL, TOP  # noqa: E402
 
 VERBS = ("status", "ring", "nodes", "hints", "repair", "disk", "log",
@@ -687,5 +687,4 @@ def test_demo():
 
 
 if __name__ == "__main__":
-    require(CTL.exists(), "kula-ctl was not built (no hiredis)")
     run_tests(globals())

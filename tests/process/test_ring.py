@@ -27,8 +27,8 @@ from ports import free_port, is_free  # noqa: E402
 from resp import command  # noqa: E402
 from ring import PATIENT, STEADY, Ring  # noqa: E402
 from ring_load import TIMEOUT_S, Load, Locks  # noqa: E402
-from script import (LONG, check, new_folder, pairs, scaled,  # noqa: E402
-                    wait_until)
+from script import (LONG, check, new_folder,  # noqa: E402
+                    pairs, run_tests, scaled, wait_until)
 from servers import CTL, SERVER, TOP  # noqa: E402
 
 KILL_S, EVENT_S = 1, 2  # how many seconds' worth of requests may be bad
@@ -623,4 +623,4 @@ def start_script(tree, port):
 
 if __name__ == "__main__":
     assert TIMEOUT_S <= EVENT_S
-    rings.run_tests(globals())
+    run_tests(globals())

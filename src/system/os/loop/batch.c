@@ -16,8 +16,6 @@
  */
 #include "system/os/loop/batch.h"
 
-#ifdef KULA_LIBURING
-
 #include "base/log_line.h"
 #include "base/memory.h"
 
@@ -401,58 +399,3 @@ batch_send(struct loop *loop, struct batch_send *sends, uint32_t count)
         sends[i].result = batch->jobs[i].result;
     drop_if_failed(loop);
 }
-
-#else
-
-bool
-batch_is_possible(void)
-{
-    return false;
-}
-
-struct batch *
-batch_new(void)
-{
-    return NULL;
-}
-
-void
-batch_rest(struct batch *batch)
-{
-    ASSERT(batch == NULL);
-}
-
-void
-batch_free(struct batch *batch)
-{
-    ASSERT(batch == NULL);
-}
-
-bool
-batch_add(struct batch *batch, struct conn *conn)
-{
-    (void)batch;
-    (void)conn;
-    return false;
-}
-
-void
-batch_run(struct loop *loop)
-{
-    ASSERT(loop->batch == NULL);
-}
-
-void
-batch_run_woken(struct loop *loop, struct conn *first)
-{
-    ASSERT(loop->batch == NULL && first == NULL);
-}
-
-void
-batch_send(struct loop *loop, struct batch_send *sends, uint32_t count)
-{
-    (void)sends;
-    ASSERT(loop->batch == NULL && count == 0);
-}
-
-#endif

@@ -5,13 +5,10 @@
 #include "system/os/disk/read_threads.h"
 
 #include <errno.h>
+#include <liburing.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
-
-#ifdef KULA_LIBURING
-#include <liburing.h>
-#endif
 
 enum { DEPTH = READ_THREADS_QUEUE }; /* under way at once; the others wait */
 
@@ -21,10 +18,8 @@ struct value_reads {
     uint32_t under_way, in_threads;  /* in io_uring, and outside it */
     struct read_threads *threads;    /* owned; NULL until needed */
     bool has_ring, uses_ring;        /* they differ once io_uring has failed */
-#ifdef KULA_LIBURING
     struct io_uring ring;
     struct value_read *lost; /* their segments are gone */
-#endif
 };
 
 void
@@ -51,8 +46,6 @@ take_first(struct value_reads *reads)
     if (reads->first == NULL) reads->last = NULL;
     return read;
 }
-
-#ifdef KULA_LIBURING
 
 /* Not before Linux 5.6. */
 static bool
@@ -176,8 +169,6 @@ next_of_ring(struct value_reads *reads, size_t *got)
     return read;
 }
 
-#endif
-
 struct value_reads *
 value_reads_new(bool may_use_uring)
 {
@@ -187,11 +178,7 @@ value_reads_new(bool may_use_uring)
     if (event_fd < 0) return NULL;
     reads = mem_must_zero(sizeof(*reads));
     reads->event_fd = event_fd;
-#ifdef KULA_LIBURING
     reads->has_ring = reads->uses_ring = may_use_uring && open_ring(reads);
-#else
-    (void)may_use_uring;
-#endif
     return reads;
 }
 
@@ -199,9 +186,7 @@ void
 value_reads_free(struct value_reads *reads)
 {
     if (reads == NULL) return;
-#ifdef KULA_LIBURING
     if (reads->has_ring) close_ring(reads);
-#endif
     read_threads_free(reads->threads);
     (void)close(reads->event_fd);
     mem_free(reads);
@@ -216,9 +201,7 @@ value_reads_descriptor(const struct value_reads *reads)
 void
 value_reads_submit(struct value_reads *reads, struct log_reads *files)
 {
-#ifdef KULA_LIBURING
     if (reads->uses_ring) submit_to_ring(reads, files);
-#endif
     while (!reads->uses_ring && value_reads_may_submit(reads)) {
         if (reads->threads == NULL)
             reads->threads = read_threads_new(files, reads->event_fd);
@@ -234,8 +217,6 @@ value_reads_next(struct value_reads *reads, size_t *got)
         reads->in_threads > 0 ? read_threads_next(reads->threads, got) : NULL;
 
     if (read != NULL) reads->in_threads--;
-#ifdef KULA_LIBURING
     if (read == NULL) read = next_of_ring(reads, got);
-#endif
     return read;
 }

@@ -1,7 +1,7 @@
 dnl Kula's build. autoreconf -fi makes ./configure from this; nothing that is
 dnl generated is kept in git. `./configure --help` lists the switches.
 AC_PREREQ([2.71])
-AC_INIT([kula],[1.0.0])
+AC_INIT([kula],[2.0.0])
 AC_CONFIG_SRCDIR([src/base/base.h])
 AC_CONFIG_AUX_DIR([deps/build-aux])
 AC_CONFIG_MACRO_DIRS([deps/m4])

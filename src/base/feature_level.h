@@ -16,7 +16,9 @@ enum {
     FEATURE_LEVEL_10 = 10,       /* release 0.8 */
     FEATURE_LEVEL_11 = 11,       /* release 0.9 */
     FEATURE_LEVEL_12 = 12,       /* release 1.0 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_12,
+    FEATURE_LEVEL_13 = 13,       /* release 2.0 */
+    FEATURE_LEVEL_FLOOR = FEATURE_LEVEL_12,
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_13,
 };
 
 #endif

@@ -22,8 +22,8 @@ import pytest
 from harness import TIMEOUT, TOP, pairs, run
 from servers import BUILD
 
-LATEST = "fcb27f35"  # release 0.9
-HIGHEST_LEVEL = 12
+LATEST = "d61fc7c2"  # release 1.0
+HIGHEST_LEVEL = 13
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""

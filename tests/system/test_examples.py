@@ -85,7 +85,7 @@ def test_every_reference_page_has_an_example():
 @pytest.mark.parametrize("example", [
     "127.0.0.1:6379> INCR counter\n(integer) 2\n",
     "127.0.0.1:6379> MGET a b\n1) (nil)\n",
-    "$ kula-ctl version\nserver 1.0.0\nserver 1.0.0\n",
+    "$ kula-ctl version\nserver 2.0.0\nserver 2.0.0\n",
     "$ echo 3 copies\n2 copies\n",
     "$ echo '1  DOWN  5%'\n1  UP  5%\n",
     "$ kula-ctl no-such-verb\n...\n"],

@@ -49,7 +49,7 @@ CASE(ring, what_all_agree_on_is_a_text_of_lines)
 {
     static const char *const expected =
         "conditional-default 3 safe\n"
-        "feature-level 12 on\n"
+        "feature-level 13 on\n"
         "prefix:00ff N r 1 mode sloppy\n"
         "prefix:6162 N r 2 w 3 mode strict conflict lww\n"
         "prefix:78 N -\n"

@@ -7,9 +7,6 @@
 #include "redis/command/command.h"
 
 #define KULA_REDIS_VERSION "7.4.0" /* the series whose clients we serve */
-#ifndef KULA_VERSION
-#define KULA_VERSION "1.0.0"
-#endif
 
 /* Every 100 ms, by worker 0: takes the samples of the instantaneous figures.
  */

@@ -507,36 +507,29 @@ count_repairs(void)
     return count;
 }
 
-/* The copy consists of small blocks, and a link's buffer is limited. So only
+/* The hash consists of small blocks, and a link's buffer is limited. So only
  * the entry's buffers are large. */
 CASE(ordered, an_entry_that_finds_no_memory_travels_by_repair)
 {
     struct sim *sim = start(3, 3);
     uint32_t repaired = 0;
 
-    for (uint32_t i = 0; i < 850; i++) {
-        char line[10100];
-
-        (void)snprintf(line, sizeof(line), "HSET big %u %010000u", i, i);
-        SAYS(sim, 0, line, ":1\r\n");
-    }
     for (uint32_t i = 0; i < 5; i++) {
         uint32_t client = (leader(0, "big") + i % 2) % 3;
         uint64_t repairs = count_repairs();
 
-        /* At level 5, the entry of a COPY has no elements. */
-        for (uint32_t node = 0; node < 3; node++)
-            node_shared(sim_node(sim, node))->feature_level =
-                FEATURE_LEVEL_ORDERED;
         large_left = i;
         mem_set_fault(fails_one_large);
-        SAYS(sim, client, "COPY big other", ":1\r\n");
+        SAYS(sim, client,
+             "EVAL \"for i = 1, 850 do redis.call('HSET', KEYS[1], i, "
+             "string.rep('x', 10000)) end return 1\" 1 big",
+             ":1\r\n");
         mem_set_fault(NULL);
         cr_assert(ordered_settle(&world), "%s", world.failure);
         repaired += count_repairs() > repairs;
         for (uint32_t node = 0; node < 3; node++)
-            SAYS(sim, node, "HLEN other", ":850\r\n");
-        SAYS(sim, client, "DEL other", ":1\r\n");
+            SAYS(sim, node, "HLEN big", ":850\r\n");
+        SAYS(sim, client, "DEL big", ":1\r\n");
         (void)sim_run_for(sim, 200); /* the buffers are freed */
     }
     /* The primary allocates once. A follower that fails gets it again. */

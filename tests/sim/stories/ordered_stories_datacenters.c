@@ -2,7 +2,6 @@
  * Ordered replication in two data centres, 80 ms apart. The even nodes are in
  * dc1, which is the home, and the odd ones in dc2.
  */
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
 #include "sim/ordered_world.h"
@@ -329,26 +328,5 @@ CASE(home_votes, nodes_outside_a_set_read_through_its_primary)
         (void)snprintf(line, sizeof(line), "GET k%u", key);
         (void)timed(1, line, "$1\r\n1");
     }
-    sim_free(world.sim);
-}
-
-CASE(home_votes, the_setting_waits_for_level_11)
-{
-    world = (struct ordered_world){
-        .nodes = NODES,
-        .level = FEATURE_LEVEL_10,
-        .ring = {
-            .replicas = 3, .datacenters = 2, .scope = "local", .home = "dc1"}};
-    ordered_start(&world, 1, 1, NODES, getenv("SIM_NOISY") != NULL);
-    cr_assert(world.failure[0] == '\0', "%s", world.failure);
-    cr_assert(mentions(0, "CONFIG SET only-home-votes yes", "level 11"));
-    sim_set_setting(world.sim, SETTING_ONLY_HOME_VOTES, "yes");
-    (void)sim_run_for(world.sim, 5000);
-    cr_assert(eq(u64, sim_node(world.sim, 0)->ring->view->voting_dc, 0));
-    cr_assert(mentions(0, "KULA.STATUS", "needs feature level 11"));
-    (void)sim_call(world.sim, 0, "KULA.FEATURE RAISE");
-    (void)sim_run_for(world.sim, 5000);
-    cr_assert(ne(u64, sim_node(world.sim, 0)->ring->view->voting_dc, 0));
-    cr_assert(not(mentions(0, "KULA.STATUS", "has no effect")));
     sim_free(world.sim);
 }

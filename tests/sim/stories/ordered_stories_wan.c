@@ -3,7 +3,6 @@
  * writes. The even nodes are in dc1, which is the home, and the odd ones in
  * dc2. With eight nodes, each data centre has one that does not own a key.
  */
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "cluster/replication/host/state.h"
 #include "cluster/replication/host/summary.h"
@@ -26,10 +25,9 @@ enum {
 static struct ordered_world world;
 
 static struct sim *
-start_with_copies(uint32_t nodes, uint32_t level, uint32_t copies)
+start_with_copies(uint32_t nodes, uint32_t copies)
 {
     world = (struct ordered_world){.nodes = nodes,
-                                   .level = level,
                                    .ring = {.replicas = copies,
                                             .datacenters = 2,
                                             .wan_delay_ms = WAN_MS / 2,
@@ -42,9 +40,9 @@ start_with_copies(uint32_t nodes, uint32_t level, uint32_t copies)
 }
 
 static struct sim *
-start_sites(uint32_t nodes, uint32_t level)
+start_sites(uint32_t nodes)
 {
-    return start_with_copies(nodes, level, 3);
+    return start_with_copies(nodes, 3);
 }
 
 /* Return how long the command takes on the node's lasting connection. */
@@ -134,7 +132,7 @@ CASE(wan, few_commands_of_a_new_connection_cross_it)
          "'f', function() return 1 end)\"",
          {1, 1}},
     };
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
 
     SAYS(sim, 0, "SET a 1", OK);
     for (size_t i = 0; i < 2 * ARRAY_LEN(commands); i++) {
@@ -153,7 +151,7 @@ CASE(wan, few_commands_of_a_new_connection_cross_it)
 
 CASE(wan, info_counts_all_keys_in_either_data_centre)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
 
     set_keys(sim, 0, 50, "v");
     (void)sim_run_for(sim, WAN_MS);
@@ -173,7 +171,7 @@ CASE(wan, info_counts_all_keys_in_either_data_centre)
 
 CASE(wan, a_multi_of_reads_does_not_cross_it)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
 
     SAYS(sim, 0, "MSET {k}a 1 {k}b 2", OK);
     (void)sim_run_for(sim, 2 * WAN_MS);
@@ -192,7 +190,7 @@ CASE(wan, a_multi_of_reads_does_not_cross_it)
 
 CASE(wan, locks_fail_at_once_while_the_home_is_lost)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
 
     for (uint32_t node = 0; node < world.nodes; node += 2)
         sim_crash(sim, node, true);
@@ -208,7 +206,7 @@ CASE(wan, locks_fail_at_once_while_the_home_is_lost)
 
 CASE(wan, local_reads_go_on_when_it_is_cut)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
     int64_t until_ms;
 
     SAYS(sim, 0, "SET page 1", OK);
@@ -222,7 +220,7 @@ CASE(wan, local_reads_go_on_when_it_is_cut)
 
 CASE(wan, strict_reads_do_not)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
 
     STAYS(1, "KULA.QUORUM MODE strict", OK);
     sim_partition(sim, DC1, DC2);
@@ -262,25 +260,16 @@ count_stale_reads(uint32_t node)
 
 CASE(wan, reads_through_a_node_see_its_writes)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
 
     for (uint32_t node = 1; node < world.nodes; node += 2)
         cr_assert(eq(u32, count_stale_reads(node), 0));
     sim_free(sim);
 }
 
-/* A node of release 0.8 would reject the reply. */
-CASE(wan, no_reply_is_held_below_level_11)
-{
-    struct sim *sim = start_sites(8, FEATURE_LEVEL_10);
-
-    cr_assert(gt(u32, count_stale_reads(remote_outsider("{k}")), 0));
-    sim_free(sim);
-}
-
 CASE(wan, a_lock_covers_the_keys_with_its_tag)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
     uint32_t node = remote_outsider("{k}");
 
     delay_all_but(node, 2 * WAN_MS);
@@ -294,7 +283,7 @@ CASE(wan, a_lock_covers_the_keys_with_its_tag)
  * completes that, long before its neighbours have the entry. */
 CASE(wan, a_safe_write_is_seen_under_the_scope_of_a_prefix)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
 
     SAYS(sim, 0, "KULA.PREFIX SET k R 1 SCOPE local CONDITIONAL-WRITES safe",
          OK);
@@ -318,7 +307,7 @@ CASE(wan, a_safe_write_is_seen_under_the_scope_of_a_prefix)
 /* The links of dc2's owners get slower in steps, and so stay alive. */
 CASE(wan, a_late_copy_delays_one_reply_and_fails_none)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
     uint32_t node = remote_outsider("{k}"), held = 0;
     int64_t from_ms;
 
@@ -341,7 +330,7 @@ CASE(wan, a_late_copy_delays_one_reply_and_fails_none)
 /* The reply has crossed, but its entry never does. */
 CASE(wan, a_held_reply_survives_a_cut)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
     uint32_t node = remote_outsider("{k}");
     int64_t from_ms;
 
@@ -359,7 +348,7 @@ CASE(wan, a_held_reply_survives_a_cut)
 
 CASE(wan, a_handover_does_not_hold_a_reply_for_long)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
 
     for (uint32_t i = 0; i < 120; i++) {
         char line[64];
@@ -382,7 +371,7 @@ CASE(wan, a_handover_does_not_hold_a_reply_for_long)
 /* The home notices the loss of its primary first, and dc2 goes on reading. */
 CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
     uint32_t primary = 0;
 
     while (ordered_number(&world, primary) != sets_primary(sim_sets(sim, 0), 0))
@@ -401,7 +390,7 @@ CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
 CASE(wan, a_remote_relay_does_not_answer_from_its_own_copy)
 {
     for (uint32_t is_crash = 0; is_crash < 2; is_crash++) {
-        struct sim *sim = start_with_copies(4, 0, 2);
+        struct sim *sim = start_with_copies(4, 2);
         uint32_t primary =
             ordered_number(&world, 0) == sets_primary(sim_sets(sim, 0), 0) ? 0
                                                                            : 2;
@@ -429,7 +418,7 @@ CASE(wan, a_remote_relay_does_not_answer_from_its_own_copy)
 CASE(wan, a_nearby_relay_does_not_answer_from_its_own_copy)
 {
     for (uint32_t pair = 0; pair < 6; pair++) {
-        struct sim *sim = start_sites(6, 0);
+        struct sim *sim = start_sites(6);
         uint32_t node = 1 + pair / 2 * 2;
 
         delay_all_but((node + 2 + pair % 2 * 2) % 6, 2 * (int64_t)WAN_MS);
@@ -461,7 +450,7 @@ sent_to_dc2(void)
 
 CASE(wan, sent_bytes_do_not_fall_when_a_member_is_removed)
 {
-    struct sim *sim = start_sites(8, 0);
+    struct sim *sim = start_sites(8);
     uint64_t sent;
     char line[64];
 
@@ -513,7 +502,7 @@ keep_feeder_line(void *context, const char *line)
 CASE(wan, a_failed_feeder_is_logged_once_with_the_reason)
 {
     for (uint32_t is_slow = 0; is_slow < 2; is_slow++) {
-        struct sim *sim = start_sites(6, 0);
+        struct sim *sim = start_sites(6);
         uint32_t feeder = find_feeder(), fed = (feeder + 2) % 6;
         char expected[96];
 
@@ -566,7 +555,7 @@ page_out(struct store *store, const struct store_key *key)
 /* The routine scrub cannot check the digest of a slot with paged headers. */
 CASE(wan, a_wrong_digest_at_the_feeder_does_not_stall_a_refill)
 {
-    struct sim *sim = start_sites(6, 0);
+    struct sim *sim = start_sites(6);
     uint32_t feeder = find_feeder(), fed = (feeder + 2) % 6;
     struct store *store = sim_store(sim, feeder);
     const struct store_key paged = store_key(store, 0, BYTES_LIT("{k}a"));

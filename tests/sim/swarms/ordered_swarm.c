@@ -2,7 +2,7 @@
  * ordered_swarm.c - whole nodes with ordered replication, under random faults.
  *
  *     ordered_swarm [--seed N] [--count N] [--failures N] [--log 1] [--noisy 1]
- *                   [--threads 1] [--levels 1] [--level N] [--home 1]
+ *                   [--threads 1] [--levels 1] [--home 1]
  *
  * With an even seed, one node at a time fails, joins or leaves, and the clients
  * of all others must get no error. With an odd seed, partitions and pauses come
@@ -12,10 +12,10 @@
  * loss of all nodes. Unless appendfsync is always, the copies need only agree
  * then.
  *
- * With --levels, the ring starts at any feature level from which the release
- * notes promise an upgrade, or at that of --level. It is raised just before or
- * during one of the events. Up to two nodes get the new level an event or two
- * earlier. Without arguments, the last seed has this option.
+ * With --levels, the ring starts at the previous release's feature level. It is
+ * raised just before or during one of the events. Up to two nodes get the new
+ * level an event or two earlier. Without arguments, the last seed has this
+ * option.
  *
  * --home has two data centres and only-home-votes. That setting and the home
  * change just before or during the events, and every seed has partitions.
@@ -34,7 +34,6 @@
 enum {
     DEFAULT_SEEDS = 6,
     EVENTS = 6,
-    LOWEST_PROMISED_LEVEL = FEATURE_LEVEL_5,
     FAILURES_MAX = 5,
     PAUSE_MAX_MS = 4000,
     WATCH_MS = 5,
@@ -49,7 +48,6 @@ struct run {
 
 struct options {
     bool has_log, has_threads, has_levels, has_home, is_noisy;
-    uint32_t level; /* 0: the seed chooses */
 };
 
 struct totals {
@@ -253,16 +251,6 @@ run_events(struct run *run)
     }
 }
 
-/* The seed's low digits already choose the ring's size, faults and log. */
-static uint32_t
-level_of(uint64_t seed)
-{
-    struct rng rng = {seed};
-
-    return LOWEST_PROMISED_LEVEL +
-           (uint32_t)rng_below(&rng, FEATURE_LEVEL_MAX - LOWEST_PROMISED_LEVEL);
-}
-
 static void
 run_seed(struct plain *tally, uint64_t number, struct options options,
          struct totals *totals)
@@ -280,17 +268,15 @@ run_seed(struct plain *tally, uint64_t number, struct options options,
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = number;
-    (void)snprintf(running_options, sizeof(running_options), "%s%s%s%s%s%.0u",
+    (void)snprintf(running_options, sizeof(running_options), "%s%s%s%s",
                    options.has_home ? " --home 1" : "",
                    options.has_log ? " --log 1" : "",
                    options.has_threads ? " --threads 1" : "",
-                   options.has_levels ? " --levels 1" : "",
-                   options.level != 0 ? " --level " : "", options.level);
+                   options.has_levels ? " --levels 1" : "");
     world->has_threads = has_threads;
     world->log = has_log ? &log : NULL;
     world->nodes = options.has_home ? 8 : started + 1;
-    if (options.has_levels)
-        world->level = options.level != 0 ? options.level : level_of(seed);
+    if (options.has_levels) world->level = FEATURE_LEVEL_FLOOR;
     world->ring = (struct sim_ring){
         .replicas = 3,
         .read_quorum = 2,
@@ -349,7 +335,6 @@ main(int argc, char **argv)
         .has_threads = plain_option(argc, argv, "--threads", 0) != 0,
         .has_levels = plain_option(argc, argv, "--levels", 0) != 0,
         .has_home = plain_option(argc, argv, "--home", 0) != 0,
-        .level = (uint32_t)plain_option(argc, argv, "--level", 0),
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
     struct totals totals = {0};
     struct plain tally = {0};

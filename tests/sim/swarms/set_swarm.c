@@ -5,12 +5,10 @@
  *               [--sites 1] [--home 1]
  *
  * With --sites 1, and in some seeds of the default run, the owners are in two
- * or three data centres. Some of those sets begin at a level without feeders.
- * --home 1 has two data centres, and only-home-votes.
+ * or three data centres. --home 1 has two data centres, and only-home-votes.
  */
 #include "sim/set_world.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "support/plain.h"
 #include "support/scaled.h"
@@ -63,8 +61,6 @@ choose_options(uint64_t seed)
     return options;
 }
 
-static _Atomic uint32_t feature_level;
-
 /* Return the number of data centres. Learners are in the second. */
 static uint32_t
 spread_over_sites(uint64_t seed, struct rset_options *options)
@@ -79,8 +75,6 @@ spread_over_sites(uint64_t seed, struct rset_options *options)
     options->owners = shapes[at].owners;
     options->quorum = shapes[at].quorum;
     options->learners = shapes[at].learners;
-    options->feature_level = &feature_level;
-    feature_level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
     return shapes[at].sites;
 }
 
@@ -98,7 +92,6 @@ let_only_home_vote(uint64_t seed, struct rset_options *options)
     options->quorum = shapes[at].quorum;
     options->away = shapes[at].away;
     options->learners = 0;
-    options->feature_level = NULL;
     return 2;
 }
 
@@ -397,7 +390,6 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     for (uint32_t i = 0; i < FAULTS_PER_SEED && !world->failure[0]; i++) {
         work(world, &plan);
         inject(world, &plan);
-        if (i == FAULTS_PER_SEED / 2) feature_level = FEATURE_LEVEL_11;
     }
     if (!world->failure[0]) heal(world);
     if (!world->failure[0]) outlast_frozen_feeder(world);

@@ -5,10 +5,8 @@
  *
  * The clients are those of lease_swarm. Their reads must be linearizable at
  * home, and may be stale elsewhere. The seed also chooses commit logs with disk
- * tiers, interleaved threads, a feature level without feeders, and
- * only-home-votes.
+ * tiers, interleaved threads, and only-home-votes.
  */
-#include "base/feature_level.h"
 #include "cluster/replication/host/summary.h"
 #include "sim/inside.h"
 #include "sim/swarms/lease_clients.h"
@@ -170,8 +168,7 @@ direct_nodes(const struct run *run)
 static void
 check_crossings(struct run *run)
 {
-    int expected = (int)(run->world.level == 0 ? run->sites - 1
-                                               : NODES - NODES / run->sites);
+    int expected = (int)run->sites - 1;
 
     for (uint32_t i = 0;
          i < 120 && __builtin_popcount(direct_nodes(run)) != expected; i++)
@@ -290,7 +287,6 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
     world->nodes = NODES;
     world->log = seed % 2 == 0 ? &log : NULL;
     world->has_threads = seed % 5 == 0;
-    world->level = seed % 7 == 4 ? FEATURE_LEVEL_10 : 0;
     world->ring = (struct sim_ring){.replicas = NODES / run.sites,
                                     .read_quorum = 2,
                                     .write_quorum = 2,

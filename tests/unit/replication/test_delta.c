@@ -1,10 +1,8 @@
 #include "base/err.h"
-#include "base/feature_level.h"
 #include "cluster/replication/log/state.h"
 #include "support/case.h"
 
 static struct buf sent;
-static _Atomic uint32_t level;
 static struct rset *sender, *receiver;
 
 static void
@@ -31,8 +29,7 @@ new_owner(uint32_t self, uint64_t run)
                                            .owners = 3,
                                            .quorum = 2,
                                            .self = self,
-                                           .run = run,
-                                           .feature_level = &level});
+                                           .run = run});
 }
 
 static int
@@ -52,9 +49,8 @@ was_delta(void)
 }
 
 static void
-begin(uint32_t first_level)
+begin(void)
 {
-    level = first_level;
     sender = new_owner(0, 5);
     receiver = new_owner(1, 5);
     *sender->own = (struct set_status){.promise = 9,
@@ -94,7 +90,7 @@ CASE(delta, a_change_to_any_byte_is_carried_or_declined)
 {
     uint32_t carried = 0;
 
-    begin(FEATURE_LEVEL_7);
+    begin();
     for (size_t at = 0; at < sizeof(struct set_status); at++) {
         struct set_status status = *sender->own;
         struct set_message message;
@@ -110,19 +106,9 @@ CASE(delta, a_change_to_any_byte_is_carried_or_declined)
     end();
 }
 
-CASE(delta, waits_for_level_7)
-{
-    begin(FEATURE_LEVEL_6);
-    cr_assert(tell(sender, receiver) == 1 && !was_delta());
-    level = FEATURE_LEVEL_7;
-    (void)tell(sender, receiver);
-    cr_assert(tell(sender, receiver) == 1 && was_delta());
-    end();
-}
-
 CASE(delta, is_ignored_after_a_loss_until_a_whole_status)
 {
-    begin(FEATURE_LEVEL_7);
+    begin();
     sender->own->commit++;
     set_peers_send(sender, 1, SET_BODY_ENTRIES, BYTES_LIT(""));
     sender->own->commit++;
@@ -139,7 +125,7 @@ CASE(delta, does_not_hide_the_restart_of_a_third_owner)
 {
     struct rset *third = new_owner(2, 8);
 
-    begin(FEATURE_LEVEL_7);
+    begin();
     (void)tell(third, sender);
     (void)tell(sender, receiver);
     cr_assert(eq(u64, receiver->owners[2].run, 8));
@@ -149,7 +135,7 @@ CASE(delta, does_not_hide_the_restart_of_a_third_owner)
 
 CASE(delta, does_not_hide_a_later_run_of_the_receiver)
 {
-    begin(FEATURE_LEVEL_7);
+    begin();
     rset_free(receiver);
     receiver = new_owner(1, 4);
     (void)tell(receiver, sender);
@@ -160,7 +146,7 @@ CASE(delta, does_not_hide_a_later_run_of_the_receiver)
 
 CASE(delta, a_commit_beyond_the_position_is_malformed)
 {
-    begin(FEATURE_LEVEL_7);
+    begin();
     sender->own->commit = sender->own->position.index;
     cr_assert(tell(sender, receiver) == 1 && !was_delta());
     sender->own->commit++;

@@ -283,7 +283,6 @@ start_log(struct local_set *local, struct local_start start)
         .replies_max = min_u64(
             max_u64(sets->config.backlog_max / 2, REPLIES_MIN), REPLIES_MAX),
         .waits_for_sync = local->stored != NULL,
-        .feature_level = sets->config.feature_level,
     };
 
     /* Its keys are from a release without a log, and it has never voted. */

@@ -4,7 +4,6 @@
  */
 #include "cluster/replication/log/check.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/log/state.h"
 
 static const struct set_status *
@@ -80,15 +79,12 @@ void
 set_check_send(struct rset *set, uint32_t to, enum set_body kind)
 {
     const struct set_owner *owner = &set->owners[to];
-    const _Atomic uint32_t *level = set->options.feature_level;
 
     set->history.sent_round = max_u64(set->history.sent_round, owner->round);
     if (set->history.is_started) check_is_saved(set);
     if ((set->own->role == SET_PRIMARY || set_feeds(set, to)) &&
         kind != SET_BODY_ENTRIES)
         ASSERT_RULE(10, owner->stream.sent == set->own->position.index);
-    if (level != NULL && *level < FEATURE_LEVEL_11)
-        ASSERT_RULE(20, set->own->may_be_fed == 0);
 }
 
 void

@@ -4,8 +4,6 @@
  */
 #include "cluster/replication/log/state.h"
 
-#include "base/feature_level.h"
-
 enum {
     STALL_TICKS = 5,
     /* A copy that serves no reads can wait for a feeder's slow disk. */
@@ -18,13 +16,11 @@ enum {
 static bool
 allows_feeders(const struct rset *set)
 {
-    const _Atomic uint32_t *level = set->options.feature_level;
     const struct set_status *own = set->own;
 
     return own->role == SET_PRIMARY && own->leader == SET_PRIMARY &&
            own->commit >= set->first_index && !set->is_stalled &&
-           set->sessions.seal.index == 0 &&
-           (level == NULL || *level >= FEATURE_LEVEL_11);
+           set->sessions.seal.index == 0;
 }
 
 void

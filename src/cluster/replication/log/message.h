@@ -5,8 +5,8 @@
  * as request for votes, vote, acknowledgement and answer to a read, so nothing
  * but the latest one matters.
  *
- * From feature level 7, a message of entries is a delta if its status differs
- * from that of the message before it only by small steps of these counters:
+ * A message of entries is a delta if its status differs from that of the
+ * message before it only by small steps of these counters:
  *
  *     u8 0, u64 sender's run, u64 sequence,
  *     u8 growth of each: position, synced, commit, trimmed, round, echo
@@ -20,7 +20,7 @@
 
 enum set_role { SET_FOLLOWER, SET_CANDIDATE, SET_PRIMARY };
 
-/* Only in messages, from feature level 6. The masks have a bit per owner. */
+/* Only in messages. The masks have a bit per owner. */
 struct set_lease_status {
     uint64_t ask;   /* when it asked the receiver, by its clock; 0: released */
     uint64_t grant; /* the receiver's latest request that it has granted */
@@ -54,9 +54,9 @@ struct set_status {
     bool is_damaged;     /* it lacks keys that its position includes */
     bool is_forked;      /* is_repairing, but only provisional writes differ */
     bool is_withholding; /* it must deliver those before it is repaired */
-    bool has_declined;   /* the next entry; only from feature level 5 */
+    bool has_declined;   /* the next entry */
     uint8_t disk;        /* its enum rset_disk */
-    /* These three are zero below feature level 11, and in one data centre. */
+    /* These three are zero in a ring with one data centre. */
     uint8_t may_be_fed; /* from a primary: a bit for each such follower */
     uint8_t feeder;     /* 1 + the neighbour that is to send it the log, or 0 */
     bool can_feed;      /* it has no feeder, and a prefix of the tenure's log */

@@ -4,7 +4,6 @@
 #include "cluster/replication/log/state.h"
 
 #include "base/err.h"
-#include "base/feature_level.h"
 
 uint32_t
 set_peers_leader(const struct rset *set)
@@ -171,7 +170,6 @@ write_whole_head(struct rset *set, uint64_t sequence,
 static void
 write_head(struct rset *set, uint32_t to, enum set_body kind)
 {
-    const _Atomic uint32_t *level = set->options.feature_level;
     struct set_owner *owner = &set->owners[to];
     struct set_status status = *set->own;
 
@@ -186,7 +184,7 @@ write_head(struct rset *set, uint32_t to, enum set_body kind)
         !set_delta_write(set->options.run, owner->sent, &owner->told, &status,
                          &set->head)) {
         write_whole_head(set, owner->sent, &status, kind);
-        owner->takes_delta = level == NULL || *level >= FEATURE_LEVEL_7;
+        owner->takes_delta = true;
     }
     owner->told = status;
     owner->must_tell = false;

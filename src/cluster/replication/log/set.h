@@ -94,7 +94,6 @@ struct rset_options {
     size_t backlog_max;  /* bytes of entries kept for followers */
     size_t replies_max;  /* bytes of replies kept for each session */
     bool waits_for_sync; /* an entry counts here only after rset_synced() */
-    const _Atomic uint32_t *feature_level; /* NULL: the highest */
 };
 
 /* ---- Starting and stopping ---- */

@@ -197,6 +197,7 @@ start(struct demo *demo, uint32_t index)
     (void)snprintf(dir, sizeof(dir), "%s/%u", demo->dir, index + 1);
     if (mkdir(dir, 0700) != 0) return false;
     (void)fflush(stdout);
+    /* Not child_start(): posix_spawn cannot set the parent-death signal. */
     pid = fork();
     if (pid < 0) return false;
     if (pid == 0) become_server(demo, index, parent);

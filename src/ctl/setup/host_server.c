@@ -1,15 +1,15 @@
 #include "ctl/setup/host_server.h"
 
+#include "system/os/process/child.h"
 #include "system/server/config_file.h"
 
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* Exit code 1 is for an address that is not up yet, which may pass. */
-enum { EXIT_BAD_CONFIG = 2, EXIT_NO_PROGRAM = 127, MESSAGES_MAX = 4096 };
+enum { EXIT_BAD_CONFIG = 2, MESSAGES_MAX = 4096 };
 
 const char *
 host_server_program(char *out, size_t room)
@@ -31,20 +31,14 @@ static bool
 is_refused(int input, int output, const char *dir)
 {
     char program[PATH_MAX];
-    int status = 0;
-    pid_t child = fork();
+    const char *args[] = {"kula-server",    "-", "--dir", dir,
+                          "--check-config", NULL};
+    const struct child server = {
+        .program = host_server_program(program, sizeof(program)),
+        .args = args,
+        .fds = {input, output, output}};
 
-    if (child == 0) {
-        if (dup2(input, STDIN_FILENO) >= 0 &&
-            dup2(output, STDOUT_FILENO) >= 0 &&
-            dup2(output, STDERR_FILENO) >= 0)
-            (void)execlp(host_server_program(program, sizeof(program)),
-                         "kula-server", "-", "--dir", dir, "--check-config",
-                         (char *)NULL);
-        _exit(EXIT_NO_PROGRAM);
-    }
-    return child > 0 && waitpid(child, &status, 0) == child &&
-           WIFEXITED(status) && WEXITSTATUS(status) == EXIT_BAD_CONFIG;
+    return child_run(&server) == EXIT_BAD_CONFIG;
 }
 
 bool

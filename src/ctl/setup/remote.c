@@ -1,12 +1,12 @@
 #include "ctl/setup/remote.h"
 
 #include "config/line.h"
+#include "system/os/process/child.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* Without these, a dead host would hold up the others for minutes. */
@@ -16,7 +16,7 @@
 /* Without these, kula-ctl uses the host's own ring file and node. */
 #define CLEAN_ENVIRONMENT "unset KULA_RING KULA_URL REDISCLI_AUTH; "
 
-enum { OUTPUT_BYTES_MAX = 8 * 1024 * 1024, EXIT_NO_PROGRAM = 127 };
+enum { OUTPUT_BYTES_MAX = 8 * 1024 * 1024 };
 
 bool
 remote_is_destination(const char *word)
@@ -70,26 +70,22 @@ run_ssh(const struct remote_call *call, const int fds[3])
 {
     const char *program = getenv("KULA_SSH");
     struct buf local = {0}, command = {0};
-    int status = 0;
-    pid_t child;
+    struct child shell = {
+        .program = "/bin/sh",
+        .fds = {fds[0], fds[1], call->shows_errors ? STDERR_FILENO : fds[2]}};
+    int status;
 
     buf_must_printf(&local, "%s \"$@\"%c",
                     program != NULL && program[0] != '\0' ? program : SSH, 0);
     buf_must_printf(&command, "sh -c '%s' '" CLEAN_ENVIRONMENT "%s'%c", AS_ROOT,
                     call->script, 0);
-    child = fork();
-    if (child == 0) {
-        if (dup2(fds[0], STDIN_FILENO) >= 0 &&
-            dup2(fds[1], STDOUT_FILENO) >= 0 &&
-            (call->shows_errors || dup2(fds[2], STDERR_FILENO) >= 0))
-            (void)execl("/bin/sh", "sh", "-c", local.data, "sh", "--",
-                        call->destination, command.data, (char *)NULL);
-        _exit(EXIT_NO_PROGRAM);
-    }
+    shell.args = (const char *[]){"sh",         "-c", local.data,
+                                  "sh",         "--", call->destination,
+                                  command.data, NULL};
+    status = child_run(&shell);
     buf_deinit(&local);
     buf_deinit(&command);
-    if (child < 0 || waitpid(child, &status, 0) != child) return -1;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    return status;
 }
 
 static void

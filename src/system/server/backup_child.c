@@ -1,11 +1,10 @@
 #include "system/server/backup_child.h"
 
 #include "base/memory.h"
-#include "system/os/process/hook.h"
+#include "system/os/process/child.h"
 #include "system/server/log_setup.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -27,22 +26,16 @@ spawn(pid_t *pid, int dir_fd, bool is_functions_only,
                           is_functions_only ? "--relay-functions" : "--relay",
                           NULL};
     char path[PATH_MAX + sizeof(PROGRAM)] = "";
-    posix_spawn_file_actions_t files;
-    int error;
+    const struct child child = {
+        .program = path,
+        .args = args,
+        .fds = {fds[BACKUP_COMMANDS], fds[BACKUP_OUTPUT], CHILD_DEV_NULL},
+        .dir_fd = dir_fd,
+        .is_detached = true};
 
     if (readlink("/proc/self/exe", path, PATH_MAX) < 0) return errno;
     memcpy(basename(path), PROGRAM, sizeof(PROGRAM));
-    error = posix_spawn_file_actions_init(&files);
-    if (error != 0) return error;
-    error = posix_spawn_file_actions_addfchdir_np(&files, dir_fd);
-    for (int i = 0; i < BACKUP_CHANNELS && error == 0; i++)
-        error = posix_spawn_file_actions_adddup2(&files, fds[i], i);
-    if (error == 0)
-        error = posix_spawn_file_actions_addopen(&files, STDERR_FILENO,
-                                                 "/dev/null", O_WRONLY, 0);
-    if (error == 0) error = hook_spawn(pid, path, args, &files);
-    (void)posix_spawn_file_actions_destroy(&files);
-    return error;
+    return child_start(&child, pid);
 }
 
 static void

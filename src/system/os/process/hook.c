@@ -1,10 +1,10 @@
 /*
- * posix_spawn does not copy page tables, so starting a hook is cheap however
- * much memory the server holds. The input is written before the child starts,
- * so a command that never reads it cannot block the server.
+ * The input is written before the child starts, so a command that never reads
+ * it cannot block the server.
  */
 #include "system/os/process/hook.h"
 
+#include "system/os/process/child.h"
 #include "system/os/process/clock.h"
 
 #include <errno.h>
@@ -17,46 +17,18 @@
 
 enum { READ_BYTES = 4096, READS_PER_POLL = 64 };
 
-int
-hook_spawn(pid_t *pid, const char *path, const char *const *args,
-           const posix_spawn_file_actions_t *files)
-{
-    posix_spawnattr_t attributes;
-    sigset_t signals;
-    int error = posix_spawnattr_init(&attributes);
-
-    if (error != 0) return error;
-    /* If the server inherited SIG_IGN, the exit status would be discarded. */
-    (void)signal(SIGCHLD, SIG_DFL);
-    (void)sigemptyset(&signals);
-    (void)posix_spawnattr_setsigmask(&attributes, &signals);
-    (void)sigfillset(&signals);
-    (void)posix_spawnattr_setsigdefault(&attributes, &signals);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP |
-                                                    POSIX_SPAWN_SETSIGMASK |
-                                                    POSIX_SPAWN_SETSIGDEF);
-    error = posix_spawn(pid, path, files, &attributes,
-                        (char *const *)(uintptr_t)args, environ);
-    (void)posix_spawnattr_destroy(&attributes);
-    return error;
-}
-
 /* This function and the next return 0 or an errno. */
 static int
 spawn_redirected(pid_t *pid, const char *command, int input, int output)
 {
     const char *args[] = {"sh", "-c", command, NULL};
-    posix_spawn_file_actions_t files;
-    int error = posix_spawn_file_actions_init(&files), fd;
+    const struct child shell = {.program = "/bin/sh",
+                                .args = args,
+                                .fds = {input, output, output},
+                                .dir = "/",
+                                .is_detached = true};
 
-    if (error != 0) return error;
-    error = posix_spawn_file_actions_addchdir_np(&files, "/");
-    for (fd = STDIN_FILENO; fd <= STDERR_FILENO && error == 0; fd++)
-        error = posix_spawn_file_actions_adddup2(
-            &files, fd == STDIN_FILENO ? input : output, fd);
-    if (error == 0) error = hook_spawn(pid, "/bin/sh", args, &files);
-    (void)posix_spawn_file_actions_destroy(&files);
-    return error;
+    return child_start(&shell, pid);
 }
 
 static int

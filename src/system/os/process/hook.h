@@ -9,7 +9,6 @@
 
 #include "base/bytes.h"
 
-#include <spawn.h>
 #include <sys/types.h>
 
 enum { HOOK_OUTPUT_BYTES = 160 };
@@ -34,10 +33,5 @@ void hook_start(struct hook *hook, const char *command, struct bytes input,
 const char *hook_poll(struct hook *hook);
 /* Kill a command that is still running. */
 void hook_deinit(struct hook *hook);
-
-/* Start any program in its own process group, with default signal handling.
- * Return 0 or an errno. */
-int hook_spawn(pid_t *pid, const char *path, const char *const *args,
-               const posix_spawn_file_actions_t *files);
 
 #endif

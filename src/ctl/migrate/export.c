@@ -14,13 +14,13 @@
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/writer.h"
+#include "system/os/disk/new_file.h"
 #include "system/os/disk/rdb_file.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -88,10 +88,7 @@ create_file(struct export *export)
         (lstat(export->path, &status) == 0 && !S_ISREG(status.st_mode)))
         return failure_set(export->failure, CTL_NO_FILE,
                            "%s: not a regular file", export->path);
-    if (snprintf(temporary_path, sizeof(temporary_path), "%s.tmp.XXXXXX",
-                 export->path) >= (int)sizeof(temporary_path))
-        return fail_on_file(export, ENAMETOOLONG);
-    export->fd = mkostemp(temporary_path, O_CLOEXEC);
+    export->fd = new_file_create_beside(export->path, temporary_path);
     if (export->fd < 0) return fail_on_file(export, errno);
     (void)signal(SIGINT, on_signal);
     (void)signal(SIGTERM, on_signal);
@@ -153,25 +150,17 @@ append_checksum(struct export *export)
 bool
 export_sync_parent(const char *path, struct failure *failure)
 {
-    char copy[PATH_MAX];
-    int directory;
-
-    (void)snprintf(copy, sizeof(copy), "%s", path);
-    directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) return true; /* it may be writable but not readable */
-    if (fsync(directory) != 0 && errno != EINVAL)
-        (void)failure_set(failure, CTL_NO_FILE, "%s: %s", path,
-                          strerror(errno));
-    (void)close(directory);
-    return failure->code == CTL_OK;
+    return new_file_sync_parent(path) ||
+           failure_set(failure, CTL_NO_FILE, "%s: %s", path, strerror(errno));
 }
 
 static bool
 publish_file(struct export *export)
 {
-    if (fsync(export->fd) != 0 || rename(temporary_path, export->path) != 0)
+    if (fsync(export->fd) != 0 ||
+        !new_file_publish(AT_FDCWD, temporary_path, export->path))
         return fail_on_file(export, errno);
-    return export_sync_parent(export->path, export->failure);
+    return true;
 }
 
 /* Choose the highest version that every intended reader accepts, so that as

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "ctl/setup/ring_copy.h"
+#include "system/os/disk/new_file.h"
 #include "system/os/disk/small_file.h"
 
 #include <errno.h>
@@ -84,13 +85,7 @@ fill(int fd, int folder_fd, struct bytes text)
     if (fstat(folder_fd, &owner) < 0) return false;
     if (geteuid() == 0 && fchown(fd, owner.st_uid, owner.st_gid) < 0)
         return false;
-    for (size_t at = 0; at < text.size;) {
-        ssize_t size = write(fd, text.data + at, text.size - at);
-
-        if (size < 0) return false;
-        at += (size_t)size;
-    }
-    return fsync(fd) == 0;
+    return new_file_fill(fd, text);
 }
 
 int
@@ -99,10 +94,7 @@ folder_stage(struct folder *folder, const char *name, struct bytes text)
     char temporary[PATH_MAX];
     int fd, code = CTL_OK;
 
-    /* The folder's owner could have left a link there for root to follow. */
-    (void)unlinkat(folder->fd, staged_name(name, temporary), 0);
-    fd = openat(folder->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-                0600);
+    fd = new_file_create(folder->fd, staged_name(name, temporary));
     if (fd < 0) return fail(folder, "write", name);
     buf_must_add(&folder->staged, name, strlen(name) + 1);
     if (!fill(fd, folder->fd, text)) code = fail(folder, "write", name);
@@ -163,9 +155,7 @@ folder_commit(struct folder *folder)
         const char *name = folder->staged.data + at;
 
         /* Each sync keeps the order through a power failure. */
-        if (renameat(folder->fd, staged_name(name, temporary), folder->fd,
-                     name) < 0 ||
-            fsync(folder->fd) < 0)
+        if (!new_file_publish(folder->fd, staged_name(name, temporary), name))
             return fail(folder, "replace", name);
         at += strlen(name) + 1;
     }

@@ -1,19 +1,13 @@
-/*
- * Rewriting: the new text goes to a file beside the old one, is forced to
- * disk, and takes the old one's name; then the directory is forced to disk,
- * since that is where the name is. A crash at any point leaves one of the two
- * texts, whole.
- */
 #include "system/server/config_file.h"
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "system/os/disk/new_file.h"
 #include "system/server/ring_loader.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -232,22 +226,8 @@ error_text(int code)
     }
 }
 
-static int
-write_all(int fd, struct bytes text)
-{
-    while (text.size > 0) {
-        ssize_t put = write(fd, text.data, text.size);
-
-        if (put < 0 && errno == EINTR) continue;
-        if (put < 0) return ERR_SYSTEM;
-        text.data += put;
-        text.size -= (size_t)put;
-    }
-    return ERR_OK;
-}
-
 /* Keeps the mode, and the owner where the system lets us. */
-static int
+static bool
 write_new(int fd, const char *path, struct bytes text)
 {
     struct stat old;
@@ -257,61 +237,26 @@ write_new(int fd, const char *path, struct bytes text)
         mode = old.st_mode & 07777;
         if (fchown(fd, old.st_uid, old.st_gid) != 0) mode &= 0777;
     }
-    if (fchmod(fd, mode) != 0) return ERR_SYSTEM;
-    if (write_all(fd, text) != ERR_OK) return ERR_SYSTEM;
-    return fsync(fd) == 0 ? ERR_OK : ERR_SYSTEM;
-}
-
-static int
-sync_directory(const char *path)
-{
-    char *copy = mem_must_text(path, strlen(path));
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int err = ERR_SYSTEM;
-
-    if (fd >= 0) {
-        err = fsync(fd) == 0 ? ERR_OK : ERR_SYSTEM;
-        (void)close(fd);
-    }
-    mem_free(copy);
-    return err;
-}
-
-static int
-replace(const char *path, struct bytes text)
-{
-    struct buf temp = {0};
-    int fd, err, saved_errno;
-
-    buf_must_printf(&temp, "%s.XXXXXX", path);
-    buf_must_add(&temp, "", 1);
-    fd = mkostemp(temp.data, O_CLOEXEC);
-    if (fd < 0) {
-        buf_deinit(&temp);
-        return ERR_SYSTEM;
-    }
-    err = write_new(fd, path, text);
-    saved_errno = errno;
-    if (close(fd) != 0 && err == ERR_OK) {
-        err = ERR_SYSTEM;
-        saved_errno = errno;
-    }
-    if (err == ERR_OK && rename(temp.data, path) != 0) {
-        err = ERR_SYSTEM;
-        saved_errno = errno;
-    }
-    if (err != ERR_OK) (void)unlink(temp.data);
-    buf_deinit(&temp);
-    errno = saved_errno;
-    return err == ERR_OK ? sync_directory(path) : err;
+    return fchmod(fd, mode) == 0 && new_file_fill(fd, text);
 }
 
 int
 config_file_replace(const char *path, struct bytes text)
 {
-    char real[PATH_MAX];
+    char real[PATH_MAX], temporary[PATH_MAX];
+    bool is_replaced;
+    int fd, saved_errno;
 
-    return replace(realpath(path, real) != NULL ? real : path, text);
+    if (realpath(path, real) != NULL) path = real;
+    fd = new_file_create_beside(path, temporary);
+    if (fd < 0) return ERR_SYSTEM;
+    is_replaced = write_new(fd, path, text) &&
+                  new_file_publish(AT_FDCWD, temporary, path);
+    saved_errno = errno;
+    (void)close(fd);
+    if (!is_replaced) (void)unlink(temporary);
+    errno = saved_errno;
+    return is_replaced ? ERR_OK : ERR_SYSTEM;
 }
 
 const char *
@@ -330,7 +275,7 @@ config_file_rewrite(const struct settings *settings, const char *path)
         failed = error_text(errno);
     } else {
         settings_rewrite(settings, buf_bytes(&old), &text);
-        if (replace(real != NULL ? real : path, buf_bytes(&text)) != ERR_OK) {
+        if (config_file_replace(path, buf_bytes(&text)) != ERR_OK) {
             failed = error_text(errno);
         }
     }

@@ -36,6 +36,21 @@ CASE(small_file, what_is_saved_is_loaded_and_a_later_save_replaces_it)
     (void)rmdir(dir);
 }
 
+CASE(small_file, a_link_at_the_temporary_name_is_not_followed)
+{
+    char dir[] = "/tmp/kula-small-XXXXXX", why[SMALL_FILE_WHY];
+    int fd;
+
+    cr_assert(mkdtemp(dir) != NULL);
+    fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    cr_assert(symlinkat("other", fd, "one.new") == 0);
+    cr_expect(small_file_save(fd, "one", bytes_str("text"), why) == ERR_OK);
+    cr_expect(unlinkat(fd, "other", 0) < 0);
+    cr_expect(unlinkat(fd, "one", 0) == 0);
+    (void)close(fd);
+    (void)rmdir(dir);
+}
+
 CASE(small_file, one_of_the_same_size_is_written_over_without_room)
 {
     char dir[] = "/tmp/kula-small-XXXXXX", why[SMALL_FILE_WHY] = "";

@@ -1,6 +1,7 @@
 #include "system/os/disk/small_file.h"
 
 #include "base/err.h"
+#include "system/os/disk/new_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,56 +23,22 @@ fail(char why[SMALL_FILE_WHY], const char *name, const char *step)
     return ERR_SYSTEM;
 }
 
-static int
-write_all(int fd, struct bytes bytes)
-{
-    size_t at = 0;
-
-    while (at < bytes.size) {
-        ssize_t got = write(fd, bytes.data + at, bytes.size - at);
-
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return ERR_SYSTEM;
-        at += (size_t)got;
-    }
-    return ERR_OK;
-}
-
-/* Steps 1 and 2 of small_file_save. */
-static int
-write_new(int dir_fd, const char *temporary, const char *name,
-          struct bytes bytes, char why[SMALL_FILE_WHY])
-{
-    int fd = openat(dir_fd, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC,
-                    0600);
-    int err = ERR_OK;
-
-    if (fd < 0) return fail(why, name, "create");
-    if (write_all(fd, bytes) != ERR_OK) {
-        err = fail(why, name, "write");
-    } else if (fsync(fd) < 0) {
-        err = fail(why, name, "fsync");
-    }
-    (void)close(fd);
-    return err;
-}
-
-/* 1. write, 2. fsync, 3. rename, 4. fsync the directory */
 int
 small_file_save(int dir_fd, const char *name, struct bytes bytes,
                 char why[SMALL_FILE_WHY])
 {
     char temporary[SMALL_FILE_NAME_MAX + 8];
-    int err;
+    int fd, err = ERR_OK;
 
     ASSERT(strlen(name) <= SMALL_FILE_NAME_MAX);
     (void)snprintf(temporary, sizeof(temporary), "%s.new", name);
-    err = write_new(dir_fd, temporary, name, bytes, why);
-    if (err != ERR_OK) return err;
-    if (renameat(dir_fd, temporary, dir_fd, name) < 0)
-        return fail(why, name, "rename");
-    if (fsync(dir_fd) < 0) return fail(why, name, "fsync of the directory");
-    return ERR_OK;
+    fd = new_file_create(dir_fd, temporary);
+    if (fd < 0) return fail(why, name, "create");
+    if (!new_file_fill(fd, bytes)) err = fail(why, name, "write");
+    (void)close(fd);
+    if (err == ERR_OK && !new_file_publish(dir_fd, temporary, name))
+        err = fail(why, name, "rename");
+    return err;
 }
 
 int
@@ -86,10 +53,8 @@ small_file_overwrite(int dir_fd, const char *name, struct bytes bytes,
     if (fstat(fd, &info) < 0 || info.st_size != (off_t)bytes.size) {
         errno = EINVAL;
         err = fail(why, name, "size");
-    } else if (write_all(fd, bytes) != ERR_OK) {
+    } else if (!new_file_fill(fd, bytes)) {
         err = fail(why, name, "write");
-    } else if (fsync(fd) < 0) {
-        err = fail(why, name, "fsync");
     }
     (void)close(fd);
     return err;

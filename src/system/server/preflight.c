@@ -18,7 +18,6 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -37,7 +36,7 @@ struct preflight {
 /* What listening on a list of addresses would give. */
 struct reach {
     bool has_any, has_external;
-    const char *failure; /* of a required address, or NULL */
+    char failure[256]; /* of a required address, or "" */
 };
 
 static void
@@ -134,45 +133,24 @@ check_writable(struct preflight *check, enum setting id, mode_t type)
 
 /* ---- addresses ---- */
 
-/* Bind to any free port without listening. Return 0 or an errno value. */
-static int
-bind_error(const struct addrinfo *address)
-{
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), code;
-
-    if (fd < 0) return errno;
-    code = bind(fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
-    (void)close(fd);
-    return code;
-}
-
 static void
 probe_host(struct reach *reach, const char *host)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found, *at;
+    union socket_end ends[SOCKET_LISTENERS_MAX];
+    struct socket_listener listener;
     bool is_optional = host[0] == '-', is_bound = false;
-    int code;
+    uint32_t count =
+        socket_prepare_listener(&listener, host + is_optional, 0, ends,
+                                SOCKET_LISTENERS_MAX, reach->failure);
 
-    if (is_optional) host++;
-    if (strcmp(host, "*") == 0) host = "0.0.0.0";
-    if (strcmp(host, "::*") == 0) host = "::";
-    code = getaddrinfo(host, NULL, &hints, &found);
-    if (code != 0) {
-        reach->failure = gai_strerror(code);
-        return;
-    }
-    for (at = found; at != NULL; at = at->ai_next) {
-        union socket_end end = {0};
-
-        code = bind_error(at);
-        if (code != 0) continue;
-        memcpy(&end, at->ai_addr, min_u64(at->ai_addrlen, sizeof(end)));
+    for (uint32_t i = 0; i < count; i++) {
+        if (!socket_can_bind(&ends[i])) continue;
         is_bound = reach->has_any = true;
-        if (!socket_is_loopback(&end)) reach->has_external = true;
+        if (!socket_is_loopback(&ends[i])) reach->has_external = true;
     }
-    freeaddrinfo(found);
-    if (!is_bound && !is_optional && code != EAFNOSUPPORT)
-        reach->failure = strerror(code);
+    if (count > 0 && !is_bound && !is_optional && errno != EAFNOSUPPORT)
+        (void)snprintf(reach->failure, sizeof(reach->failure), "%s",
+                       strerror(errno));
 }
 
 static struct reach
@@ -192,7 +170,7 @@ check_addresses(struct preflight *check, enum setting id)
 {
     struct reach reach = probe(check, id);
 
-    if (reach.failure != NULL) {
+    if (reach.failure[0] != '\0') {
         report(check, id, reach.failure);
     } else if (!reach.has_any) {
         report(check, id, "this machine has none of these addresses");
@@ -319,7 +297,7 @@ check_bus_reach(struct preflight *check)
         "cannot connect; set bus-bind to this machine's address";
     struct reach reach = probe(check, SETTING_BUS_BIND);
 
-    if (reach.failure != NULL || !reach.has_any || reach.has_external ||
+    if (reach.failure[0] != '\0' || !reach.has_any || reach.has_external ||
         !has_remote_seed(check->settings))
         return;
     if (is_empty(check, SETTING_ANNOUNCE_ADDRESS))

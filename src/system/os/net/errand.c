@@ -2,12 +2,10 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "system/os/net/socket.h"
 #include "system/os/process/clock.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -15,6 +13,7 @@
 #include <unistd.h>
 
 enum { POLL_MS = 100 }; /* a release is noticed within this time */
+enum { ADDRESSES_MAX = 64 };
 
 struct errand {
     _Atomic uint32_t references; /* the thread's and the asker's */
@@ -49,42 +48,23 @@ await_events(const struct errand *errand, short events)
 /* ---- connecting ---- */
 
 static bool
-connect_to(struct errand *errand, const struct addrinfo *address)
-{
-    socklen_t size = sizeof(int);
-    int error = 0, on = 1;
-
-    errand->fd = socket(address->ai_family,
-                        SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (errand->fd < 0) return false;
-    (void)setsockopt(errand->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    if ((connect(errand->fd, address->ai_addr, address->ai_addrlen) == 0 ||
-         errno == EINPROGRESS) &&
-        await_events(errand, POLLOUT) != 0 &&
-        getsockopt(errand->fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 &&
-        error == 0)
-        return true;
-    (void)close(errand->fd);
-    return false;
-}
-
-static bool
 dial(struct errand *errand)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
-                                   .ai_flags = AI_NUMERICSERV};
-    struct addrinfo *found, *address;
-    bool is_connected = false;
-    char port[8];
+    union socket_end ends[ADDRESSES_MAX];
+    char why[256];
+    uint32_t count =
+        socket_resolve(errand->exchange.host, errand->exchange.port, false,
+                       ends, ADDRESSES_MAX, why);
 
-    (void)snprintf(port, sizeof(port), "%u", errand->exchange.port);
-    if (getaddrinfo(errand->exchange.host, port, &hints, &found) != 0)
-        return false;
-    for (address = found; address != NULL && !is_connected;
-         address = address->ai_next)
-        is_connected = connect_to(errand, address);
-    freeaddrinfo(found);
-    return is_connected;
+    for (uint32_t i = 0; i < count; i++) {
+        errand->fd = socket_connect(&ends[i], NULL, 0);
+        if (errand->fd < 0) continue;
+        if (await_events(errand, POLLOUT) != 0 &&
+            socket_connect_error(errand->fd) == 0)
+            return true;
+        (void)close(errand->fd);
+    }
+    return false;
 }
 
 /* ---- talking ---- */

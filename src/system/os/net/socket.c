@@ -53,14 +53,29 @@ end_size(const union socket_end *end)
     return end->any.sa_family == AF_INET6 ? sizeof(end->v6) : sizeof(end->v4);
 }
 
-/* Copy and free the result of getaddrinfo. */
+/* The only call of getaddrinfo. A failure returns 0, and sets `why` and errno.
+ */
 static uint32_t
-take_addresses(struct addrinfo *found, union socket_end *ends, uint32_t room,
-               char why[256])
+look_up(const char *host, uint16_t port, struct addrinfo hints,
+        union socket_end *ends, uint32_t room, char why[256])
 {
-    const struct addrinfo *at;
+    struct addrinfo *found = NULL, *at;
     uint32_t count = 0;
+    char service[8];
+    int code;
 
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags |= AI_NUMERICSERV;
+    (void)snprintf(service, sizeof(service), "%u", (unsigned)port);
+    code = getaddrinfo(host, service, &hints, &found);
+    if (code != 0) {
+        /* A system without IPv6 refuses its addresses here already. */
+        errno = code == EAI_ADDRFAMILY || code == EAI_FAMILY ? EAFNOSUPPORT
+                : code == EAI_SYSTEM                         ? errno
+                                                             : EINVAL;
+        (void)snprintf(why, 256, "%s", gai_strerror(code));
+        return 0;
+    }
     for (at = found; at != NULL && count < room; at = at->ai_next) {
         if (at->ai_addrlen > sizeof(*ends)) continue;
         memset(&ends[count], 0, sizeof(*ends));
@@ -76,13 +91,9 @@ socket_prepare_listener(struct socket_listener *listener, const char *host,
                         uint16_t port, union socket_end *ends, uint32_t room,
                         char why[256])
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
-                             .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
-    struct addrinfo *found = NULL;
+    struct addrinfo hints = {.ai_flags = AI_PASSIVE};
     bool is_v6 = strchr(host, ':') != NULL;
     bool is_any = !strcmp(host, "*") || !strcmp(host, "::*");
-    char service[8];
-    int code;
 
     *listener = (struct socket_listener){.fd = -1};
     (void)snprintf(listener->host, sizeof(listener->host), "%s", host);
@@ -90,17 +101,7 @@ socket_prepare_listener(struct socket_listener *listener, const char *host,
                    is_v6 && !is_any ? "[%s]:%u" : "%s:%u", host,
                    (unsigned)port);
     hints.ai_family = is_v6 ? AF_INET6 : is_any ? AF_INET : AF_UNSPEC;
-    (void)snprintf(service, sizeof(service), "%u", (unsigned)port);
-    code = getaddrinfo(is_any ? NULL : host, service, &hints, &found);
-    if (code != 0) {
-        /* A system without IPv6 refuses its addresses here already. */
-        errno = code == EAI_ADDRFAMILY || code == EAI_FAMILY ? EAFNOSUPPORT
-                : code == EAI_SYSTEM                         ? errno
-                                                             : EINVAL;
-        (void)snprintf(why, 256, "%s", gai_strerror(code));
-        return 0;
-    }
-    return take_addresses(found, ends, room, why);
+    return look_up(is_any ? NULL : host, port, hints, ends, room, why);
 }
 
 int
@@ -262,20 +263,9 @@ uint32_t
 socket_resolve(const char *host, uint16_t port, bool only_numbers,
                union socket_end *ends, uint32_t room, char why[256])
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
-                             .ai_family = AF_UNSPEC};
-    struct addrinfo *found = NULL;
-    char service[8];
-    int code;
+    struct addrinfo hints = {.ai_flags = only_numbers ? AI_NUMERICHOST : 0};
 
-    hints.ai_flags = AI_NUMERICSERV | (only_numbers ? AI_NUMERICHOST : 0);
-    (void)snprintf(service, sizeof(service), "%u", (unsigned)port);
-    code = getaddrinfo(host, service, &hints, &found);
-    if (code != 0) {
-        (void)snprintf(why, 256, "%s", gai_strerror(code));
-        return 0;
-    }
-    return take_addresses(found, ends, room, why);
+    return look_up(host, port, hints, ends, room, why);
 }
 
 bool

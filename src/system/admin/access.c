@@ -2,6 +2,7 @@
 
 #include "system/os/net/socket.h"
 
+#include <openssl/evp.h>
 #include <strings.h>
 
 /* Return what follows the scheme, or NULL if the header has another one. */
@@ -18,23 +19,15 @@ after_scheme(const char *header, const char *scheme)
 static bool
 decode_base64(const char *text, struct buf *out)
 {
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint32_t bits = 0, count = 0;
+    size_t size = strlen(text), digits = strcspn(text, "=");
 
-    for (; *text != '\0' && *text != '='; text++) {
-        const char *digit = strchr(digits, *text);
-        uint8_t byte;
-
-        if (digit == NULL) return false;
-        bits = bits << 6 | (uint32_t)(digit - digits);
-        count += 6;
-        if (count < 8) continue;
-        count -= 8;
-        byte = (uint8_t)(bits >> count);
-        buf_must_add(out, &byte, 1);
-    }
-    return text[strspn(text, "=")] == '\0';
+    if (size == 0 || digits + strspn(text + digits, "=") != size) return false;
+    buf_must_reserve(out, size);
+    if (EVP_DecodeBlock((uint8_t *)out->data + out->used, (const uint8_t *)text,
+                        (int)size) != (int)((size + 3) / 4 * 3))
+        return false;
+    out->used += digits * 3 / 4; /* OpenSSL decodes the padding as zeros */
+    return true;
 }
 
 static bool

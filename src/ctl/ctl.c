@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 static const struct ctl_verb verbs[] = {
-#define X(name, run) {name, run},
+#define X(name, run, has_dry_run) {name, run, has_dry_run},
     CTL_VERBS(X)
 #undef X
 };

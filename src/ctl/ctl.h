@@ -89,60 +89,62 @@ struct ctl {
 };
 
 /*
- * X(name, function). The function gets what was asked and returns the exit
- * code. The verb's syntax and help are its entries in the manual (manual.h).
+ * X(name, function, has_dry_run). The function gets what was asked and returns
+ * the exit code. The verb's syntax and help are its entries in the manual
+ * (manual.h).
  */
 #define CTL_VERBS(X)                                                           \
-    X("init", init_run)                                                        \
-    X("join", join_run)                                                        \
-    X("deploy", deploy_run)                                                    \
-    X("adduser", adduser_run)                                                  \
-    X("rekey", rekey_run)                                                      \
-    X("status", status_run)                                                    \
-    X("ready", ready_run)                                                      \
-    X("ring", ring_run)                                                        \
-    X("nodes", nodes_run)                                                      \
-    X("hints", hints_run)                                                      \
-    X("repair", repair_run)                                                    \
-    X("prefixes", prefixes_run)                                                \
-    X("colocate", colocate_run)                                                \
-    X("disk", disk_run)                                                        \
-    X("latency", latency_run)                                                  \
-    X("slowlog", slowlog_run)                                                  \
-    X("clients", clients_run)                                                  \
-    X("top", top_run)                                                          \
-    X("memory", memory_run)                                                    \
-    X("leave", change_run)                                                     \
-    X("remove", change_run)                                                    \
-    X("replace", change_run)                                                   \
-    X("weight", change_run)                                                    \
-    X("replicas", change_run)                                                  \
-    X("rebalance", change_run)                                                 \
-    X("promote", change_run)                                                   \
-    X("retire", change_run)                                                    \
-    X("primaries", primaries_run)                                              \
-    X("jobs", jobs_run)                                                        \
-    X("config", config_run)                                                    \
-    X("events", events_run)                                                    \
-    X("autoscale", autoscale_run)                                              \
-    X("safe-to-stop", safe_to_stop_run)                                        \
-    X("upgrade", upgrade_run)                                                  \
-    X("backup", backup_run)                                                    \
-    X("restore", restore_run)                                                  \
-    X("import", import_run)                                                    \
-    X("export", export_run)                                                    \
-    X("compare", compare_run)                                                  \
-    X("log", log_run)                                                          \
-    X("demo", demo_run)                                                        \
-    X("version", version_run)                                                  \
-    X("help", help_run)
+    X("init", init_run, false)                                                 \
+    X("join", join_run, false)                                                 \
+    X("deploy", deploy_run, true)                                              \
+    X("adduser", adduser_run, false)                                           \
+    X("rekey", rekey_run, false)                                               \
+    X("status", status_run, false)                                             \
+    X("ready", ready_run, false)                                               \
+    X("ring", ring_run, false)                                                 \
+    X("nodes", nodes_run, false)                                               \
+    X("hints", hints_run, false)                                               \
+    X("repair", repair_run, false)                                             \
+    X("prefixes", prefixes_run, false)                                         \
+    X("colocate", colocate_run, false)                                         \
+    X("disk", disk_run, false)                                                 \
+    X("latency", latency_run, false)                                           \
+    X("slowlog", slowlog_run, false)                                           \
+    X("clients", clients_run, false)                                           \
+    X("top", top_run, false)                                                   \
+    X("memory", memory_run, false)                                             \
+    X("leave", change_run, true)                                               \
+    X("remove", change_run, true)                                              \
+    X("replace", change_run, true)                                             \
+    X("weight", change_run, true)                                              \
+    X("replicas", change_run, true)                                            \
+    X("rebalance", change_run, true)                                           \
+    X("promote", change_run, true)                                             \
+    X("retire", change_run, true)                                              \
+    X("primaries", primaries_run, false)                                       \
+    X("jobs", jobs_run, true)                                                  \
+    X("config", config_run, false)                                             \
+    X("events", events_run, false)                                             \
+    X("autoscale", autoscale_run, false)                                       \
+    X("safe-to-stop", safe_to_stop_run, false)                                 \
+    X("upgrade", upgrade_run, true)                                            \
+    X("backup", backup_run, false)                                             \
+    X("restore", restore_run, true)                                            \
+    X("import", import_run, true)                                              \
+    X("export", export_run, false)                                             \
+    X("compare", compare_run, false)                                           \
+    X("log", log_run, false)                                                   \
+    X("demo", demo_run, false)                                                 \
+    X("version", version_run, false)                                           \
+    X("help", help_run, false)
 
 struct ctl_verb {
     const char *name;
     int (*run)(struct ctl *ctl);
+    bool has_dry_run;
 };
 
-#define X(name, run) int run(struct ctl *ctl);
+#define X(name, run, has_dry_run) int run(struct ctl *ctl);
 CTL_VERBS(X)
 #undef X
 

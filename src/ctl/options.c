@@ -642,7 +642,7 @@ check_words(const struct ctl *ctl)
     if (ctl->word_count > 0 && strchr(words, '\n') == NULL &&
         (words[0] == '\0' || !strncmp(words, " [--", 4))) {
         code = usage(ctl, "unexpected argument", ctl->words[0]);
-    } else if (ctl->is_dry_run && strstr(words, "--dry-run") == NULL) {
+    } else if (ctl->is_dry_run && !ctl->verb->has_dry_run) {
         /* Ignoring it would make a change that the user meant to preview. */
         code = usage(ctl, "this verb has no --dry-run", name);
     }

@@ -12,7 +12,7 @@ from ports import free_port
 from redis_peer import FIXTURES
 
 pytestmark = pytest.mark.sanitize
-VERBS = re.findall(r'X\("([\w-]+)", \w+\)', (TOP / "src/ctl/ctl.h").read_text())
+VERBS = re.findall(r'X\("([\w-]+)", \w+, ', (TOP / "src/ctl/ctl.h").read_text())
 
 
 def refusal(*command, code=2, **options):
@@ -54,6 +54,16 @@ def test_each_verb_explains_its_options_and_has_valid_examples(tmp_path):
                 result = run(CTL, "-h", nobody, *words, "--wait=0",
                              cwd=tmp_path)
                 assert result.returncode in (0, 3, 6), example + result.stderr
+
+
+def test_dry_run_is_taken_where_the_manual_has_it(tmp_path):
+    nobody = f"127.0.0.1:{free_port()}"
+    for verb in VERBS:
+        forms = re.findall(r"^kula-ctl .*(?:\n        .*)*",
+                           run(CTL, "help", verb).stdout, re.M)
+        result = run(CTL, "-h", nobody, verb, "--dry-run", cwd=tmp_path)
+        assert ("has no --dry-run" in result.stderr) != (
+            "--dry-run" in "".join(forms)), verb
 
 
 def test_mistakes_get_advice():

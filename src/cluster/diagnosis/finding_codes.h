@@ -108,8 +108,7 @@
     X(ROLE_UNAPPLIED, "role-unapplied", "note")                                \
     X(FILES_LACK_VALUES, "files-lack-values", "note")                          \
     X(ARGUMENTS_OVERRIDE, "arguments-override", "note")                        \
-    X(VALUE_CHANGED, "value-changed", "note")                                  \
-    X(RELEASE_SKIPPED, "release-skipped", "note")
+    X(VALUE_CHANGED, "value-changed", "note")
 /* clang-format on */
 
 enum finding_code {

@@ -4,7 +4,6 @@
 #include "node/reports/majority_check.h"
 #include "node/reports/moved_node.h"
 #include "node/reports/outdated_log.h"
-#include "node/reports/skipped_release.h"
 #include "node/reports/uneven_weight.h"
 #include "node/services/settings/access.h"
 
@@ -15,7 +14,6 @@ checks_run(struct worker *worker, const struct diagnosis_sink *sink)
     access_check(worker, sink);
     moved_node_check(worker, sink);
     majority_check(worker, sink);
-    skipped_release_check(worker, sink);
     uneven_weight_check(worker, sink);
     outdated_log_tick(worker);
 }

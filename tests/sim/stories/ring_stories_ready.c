@@ -7,8 +7,6 @@
 #include "node/inside.h"
 #include "node/readiness.h"
 #include "node/reports/mistakes.h"
-#include "node/reports/skipped_release.h"
-#include "node/services/settings/feature.h"
 #include "sim/stories/steady_load.h"
 #include "sim/stories/story.h"
 
@@ -383,39 +381,6 @@ count_refusals(struct sim *sim, int64_t for_ms)
                         &(struct diagnosis_sink){count_refusal, &count});
     }
     return count;
-}
-
-static uint32_t named_node;
-
-static void
-keep_text(void *self, const struct finding *finding)
-{
-    cr_assert(finding->code == FINDING_RELEASE_SKIPPED);
-    cr_assert(finding_is_note(finding_kind(finding->code)));
-    cr_assert(eq(u32, finding->node_count, 1));
-    named_node = finding->nodes[0];
-    buf_must_add(self, finding->text, strlen(finding->text) + 1);
-}
-
-CASE(ready, a_peer_from_two_releases_back_gets_a_note)
-{
-    struct sim *sim = ring_of(&SLOPPY, 3, SEED);
-    struct node *node = sim_node(sim, 0);
-    uint32_t peer = ring_view(node_ring(sim_node(sim, 2)))->self;
-    struct buf text = {0};
-    const struct diagnosis_sink sink = {keep_text, &text};
-
-    feature_note_peer(node_ring(node), peer, FEATURE_LEVEL_MAX - 1);
-    skipped_release_check(node_worker(node, 0), &sink);
-    cr_assert(eq(sz, text.used, 0));
-    feature_note_peer(node_ring(node), peer, FEATURE_LEVEL_10);
-    skipped_release_check(node_worker(node, 0), &sink);
-    cr_assert(text.used > 0);
-    cr_assert(eq(u32, named_node, peer));
-    cr_assert(strstr(text.data, "mixes releases 0.8 and") != NULL);
-    cr_assert(strstr(text.data, "put 0.9 on all nodes") != NULL);
-    buf_deinit(&text);
-    sim_free(sim);
 }
 
 /* It calls some round trips before the call in return is answered. */

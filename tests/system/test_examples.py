@@ -79,7 +79,7 @@ def test_every_reference_page_has_an_example():
     lacking = [name for name, text in PAGES.items() if not any(
         output.strip(".\n") for block in sessions(text)
         for _, _, output in steps(block))]
-    assert lacking == ["glossary.md", "release-notes.md"]
+    assert lacking == ["glossary.md"]
 
 
 @pytest.mark.parametrize("example", [

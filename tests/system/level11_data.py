@@ -40,11 +40,16 @@ READS = [
 
 
 def write(nodes):
-    node, client = nodes[0], nodes[0].client()
+    node = nodes[0]
     level4_data.write_rules(node)
     node.call("KULA.PREFIX", "SET", "bull:", POLICY, "noeviction")
     node.call("KULA.PREFIX", "SET", level9_data.UNCOMPRESSED, "COMPRESSION",
               "no")
+    write_keys(nodes)
+
+
+def write_keys(nodes):
+    node, client = nodes[0], nodes[0].client()
     client.mset({**PLAIN, "deleted": 1})
     for key, size in COLLECTIONS.items():
         add(client, key, range(size // 3 if "stream" in key else size))
@@ -66,7 +71,7 @@ def write(nodes):
 
 
 def read_keys(node):
-    """Return the contents of write() in a form that JSON can hold."""
+    """Return the contents of write_keys() in a form that JSON can hold."""
     client = node.client()
     readers = {
         "hash": client.hgetall, "set": client.smembers, "bytes": client.get,
@@ -115,7 +120,7 @@ def make_ring_fixture(folder):
         assert node.call("INCRBY", "forked-counter", 7) == 12
 
 
-def make_saved_fixture(scratch):
+def make_saved_fixture(scratch, write=write):
     scratch.mkdir()
     with lasting_ring(scratch, 1) as ring:
         node, = ring.start()

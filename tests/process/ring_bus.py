@@ -315,7 +315,6 @@ def stray(ring, what, words, options, name="refused"):
 
     check(wait_until(named, HANG), f"{what}: refused by name",
           [n.tail() for n in ring.nodes + [node]])
-    # Its probe for a ring of release 0.1 is refused before it listens.
     wait_until(lambda: "Ready to accept" in node.log(), HANG)
     wait_for_more([node], "bus_refusals", scaled(9, 60))  # it retries
     for n, count in zip(ring.nodes, lines):

@@ -19,7 +19,7 @@ import level8_data
 import level9_data
 from harness import lasting_ring, wait_for
 from level5_data import OPTIONS
-from releases import found_at_level
+from releases import level, unpacked
 
 FAR_SECONDS = 4_102_444_800  # the year 2100
 FIELDS = {"a": "1", "b": "2"}
@@ -34,6 +34,16 @@ def check_raised(node):
         assert node.call("HEXPIRETIME", key, "FIELDS", 2,
                          *FIELDS) == [FAR_SECONDS] * 2
     wait_for(lambda: RAISE_LINE in (node.dir / "kula.members").read_bytes())
+
+
+def found_at_level(ring, number):
+    """Start a ring that an earlier release founded and nobody has finalized."""
+    for name in "kula.node", "kula.members":
+        shutil.copyfile(unpacked(f"level{number}") / "saved" / name,
+                        ring[0].dir / name)
+    ring[0].start()
+    assert {level(node) for node in ring.start()} == {number}
+    return ring
 
 
 def make_raised_fixture(folder):

@@ -4,8 +4,8 @@ KULA_PREVIOUS_SERVER names that kula-server, with its kula-ctl beside it.
 Without it, both are built from git, once, into $KULA_TEST_CACHE/releases.
 Running this file does that.
 
-No older server is built, because rings upgrade one release at a time. What
-those stored is in tests/golden, and found_at_level() starts a ring of theirs.
+One older server is built too, under --release, to test that a node refuses its
+ring. What the earlier releases stored is in tests/golden.
 """
 
 import contextlib
@@ -23,7 +23,9 @@ from harness import TIMEOUT, TOP, pairs, run
 from servers import BUILD
 
 LATEST = "d61fc7c2"  # release 1.0
+TOO_OLD = "fcb27f35"  # release 0.9
 HIGHEST_LEVEL = 13
+FLOOR_LEVEL = HIGHEST_LEVEL - 1
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""
@@ -48,7 +50,8 @@ def build(commit, target):
     if not shutil.which("git") or run(
             "git", "archive", "-o", top / "source.tar", commit,
             cwd=TOP).returncode != 0:
-        pytest.skip(f"needs commit {commit} or KULA_PREVIOUS_SERVER")
+        pytest.skip(f"needs commit {commit}"
+                    + " or KULA_PREVIOUS_SERVER" * (commit == LATEST))
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
                     ["./configure", "--disable-lto",
                      "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
@@ -63,8 +66,8 @@ def build(commit, target):
 
 
 def old_server(commit):
-    assert commit == LATEST, "tests build only the previous release"
-    if os.environ.get("KULA_PREVIOUS_SERVER"):
+    assert commit in (LATEST, TOO_OLD), "tests build only these releases"
+    if commit == LATEST and os.environ.get("KULA_PREVIOUS_SERVER"):
         return Path(os.environ["KULA_PREVIOUS_SERVER"]).resolve()
     cache = os.environ.get("KULA_TEST_CACHE") or Path(
         os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kula")
@@ -90,7 +93,7 @@ def level(node):
     return pairs(node.call("KULA.FEATURE"))["level"]
 
 
-def finalize(nodes, before=4):
+def finalize(nodes, before=FLOOR_LEVEL):
     """Raise the feature level, which must still be `before`."""
     assert {level(node) for node in nodes} == {before}
     result = nodes[0].ctl("upgrade", "finalize", "--yes")
@@ -138,16 +141,6 @@ def restore(node, fixture, name="single"):
 def restore_ring(ring, fixture, name="."):
     for node in ring:
         restore(node, fixture, f"{name}/{node.dir.name}")
-    return ring
-
-
-def found_at_level(ring, number):
-    """Start a ring that an earlier release founded and nobody has finalized."""
-    for name in "kula.node", "kula.members":
-        shutil.copyfile(unpacked(f"level{number}") / "saved" / name,
-                        ring[0].dir / name)
-    ring[0].start()
-    assert {level(node) for node in ring.start()} == {number}
     return ring
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from fake_clock import FakeClock
 from harness import SERVER, TIMEOUT, wait_for
-from releases import HIGHEST_LEVEL, LATEST, finalize, old_server
+from releases import LATEST, finalize, old_server
 from ring_costs import KEYS, absent_key, costs_of, excess, names, write_keys
 
 pytestmark = pytest.mark.release
@@ -109,13 +109,11 @@ def test_an_aged_ring_rolls_back_and_then_costs_no_more(make_ring, tmp_path):
     for server in SERVER, old, SERVER:
         aged.restart_all(server)
         aged.check()
-    finalize(ring, HIGHEST_LEVEL - 1)
+    finalize(ring)
 
     fresh = make_ring(3, *OPTIONS, relay=True).start()
     for turn in range(aged.turns):  # a stream's size depends on its writes
         write_keys(fresh[0], turn)
-    assert {"counter bytes", "INCR log bytes"} <= \
-        set(excess(old_costs, costs_of(fresh))), "the ring has not aged"
     wait_for(lambda: is_at_rest(ring), "the end of the upgrade", 5 * TIMEOUT)
     aged.write(ring[0])
     write_keys(fresh[0], aged.turns)

@@ -12,7 +12,7 @@ from redis.crc import key_slot
 
 from client_table import Program
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
-from releases import LATEST, found_at_level, old_server
+from releases import LATEST, old_server
 from sentinels import Wire
 from test_applications import require
 from test_cluster_clients import (DATA, agree, enable, enable_replica, join,
@@ -210,7 +210,7 @@ def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
 
 @pytest.mark.ci
 def test_clients_are_told_of_a_change(make_ring):
-    # By itself, this directive has no effect, as in release 0.4.
+    # By itself, this directive has no effect.
     ring = make_ring(3, "--cluster-announce-port", 1)
     enable(*ring)
     before = agree(ring.start())
@@ -338,27 +338,14 @@ def test_status_names_a_copied_port(make_ring):
 
 
 @pytest.mark.full
-def test_replicas_wait_for_feature_level_7(make_ring):
-    ring = make_ring(3)
-    enable(*ring), enable_replica(*ring)
-    agree(found_at_level(ring, 6))
-    for node in ring:
-        assert {len(row) for row in slots(node)} == {3}
-    wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
-    wait_for(lambda: lists_replicas(ring), "the replicas")
-
-
-@pytest.mark.full
-def test_anchors_wait_for_feature_level_8(make_ring):
+def test_both_releases_agree_on_the_masters(make_ring):
     """Nodes that disagreed on a master would redirect in a circle."""
     ring = make_ring(4)
     enable(*ring)
     for node in ring:
         node.server = old_server(LATEST)
-    for node in found_at_level(ring, 7):
+    for node in ring.start():
         node.server = SERVER
         node.restart()
         ring.wait_healthy()
-        agree(ring)
-    wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
-    wait_for(lambda: len(set(agree(ring)[-5:-1])) == 4, "the anchors")
+        wait_for(lambda: len(set(agree(ring)[-5:-1])) == 4, "the anchors")

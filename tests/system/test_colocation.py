@@ -8,9 +8,8 @@ import threading
 import pytest
 import redis
 from admin_port import basic, start_with_admin
-from harness import SERVER, pairs, wait_for
+from harness import pairs, wait_for
 from ports import free_port
-from releases import LATEST, found_at_level, old_server
 
 KEYS = {f"q:{number}": str(number) for number in range(2000)}
 ADD_JOB = """
@@ -139,32 +138,6 @@ def test_a_backlog_keeps_its_rule_while_its_owners_have_memory(start_ring):
         each.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
         each.call("CONFIG", "SET", "maxmemory", "4mb")
     wait_for(lambda: rules(node)["mail:"] != "learned", "the rule's end")
-
-
-@pytest.mark.full
-def test_no_pattern_is_learned_below_level_5(make_ring):
-    ring = found_at_level(make_ring(4), 4)
-    queues = [f"app:t{number}:" for number in range(30)] * 5
-    for prefix in "mail:", "later:":
-        learn(ring[0], queues + [prefix] * 80, prefix)
-    assert "app:*:" not in rules(ring[0])
-
-
-@pytest.mark.full
-def test_a_large_rule_ends_at_once_below_level_6(make_ring):
-    ring = make_ring(4, "--colocation-max-keys", 100)
-    for node in ring:
-        node.server = old_server(LATEST)
-    found_at_level(ring, 5)[0].client().mset(KEYS)
-    for node in ring:
-        node.kill()
-        node.server = SERVER
-        node.start()
-        ring.wait_healthy()
-        for verb in "ADD", "DEL":
-            wait_for(lambda: node.call("KULA.COLOCATE", verb, "q:"), verb)
-        assert has_all_keys(ring[3])
-    assert "began to spread" not in ring[0].ctl("events").stdout
 
 
 def test_a_single_node_takes_no_rules(start_node):

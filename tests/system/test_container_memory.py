@@ -11,7 +11,6 @@ import pytest
 import redis
 
 from harness import SERVER, pairs, run, wait_for
-from releases import LATEST, found_at_level, old_server
 
 MIB = 1 << 20
 LIMIT = 192 * MIB
@@ -127,23 +126,6 @@ def test_a_large_key_moves_between_nearly_full_nodes(make_ring):
     node.call("KULA.COLOCATE", "ADD", "q:")
     wait_for(lambda: slot(node, "q:large") != before)
     assert node.call("STRLEN", "q:large") == len(value)
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("old", [(3,), (0, 1, 2)])
-def test_a_ring_with_the_previous_release(make_ring, old):
-    ring, value = with_spare(make_ring), os.urandom(40 * MIB)
-    for index in old:
-        confine(ring[index], server=old_server(LATEST))
-    fill(found_at_level(ring, 11)[0])
-    assert attempt(ring[3], "SET", "large", value[:4 * MIB]) is None
-    assert ring[0].call("STRLEN", "large") == 4 * MIB
-    if 3 in old:
-        assert "free memory" in attempt(ring[3], "SET", "large", value)
-        assert attempt(ring[3], "EVAL", PREFIXES[1] + WRITE_MANY, 0,
-                       value[:MIB], 30)
-        assert max(map(peak, ring)) < LIMIT
-    ring.wait_healthy()
 
 
 @pytest.mark.full

@@ -1,14 +1,12 @@
 """All 256 databases are kept apart, wherever their keys go."""
 
 import shutil
-import signal
 from pathlib import Path
 
 import pytest
 import redis
 
-from harness import TIMEOUT, wait_for
-from releases import finalize, restore
+from harness import wait_for
 from test_backup import succeed
 
 MANY = ("--databases", 256)
@@ -64,34 +62,11 @@ def test_commands_that_name_a_database(start_node):
         site.select(63)
 
 
-def test_high_databases_wait_for_the_level(make_node):
-    node = make_node(*MANY)
-    restore(node, "level4", "saved")
-    client = node.start().client()
-    for command in ("SELECT 16", "MOVE k 16", "COPY k k DB 16"):
-        with pytest.raises(redis.ResponseError, match="feature level"):
-            client.execute_command(*command.split())
-    finalize([node])
-    assert client.select(255)
-
-
-def test_acl_files_wait_for_the_level(make_node, tmp_path):
-    path, high = tmp_path / "users.acl", "user site on (db=0,16)\n"
-    node = make_node(*MANY, "--aclfile", path)
-    restore(node, "level4", "saved")
-    path.write_text(high)
-    assert node.start(wait=False).process.wait(TIMEOUT) == 1
-    path.write_text("user site on db=15\n")
-    node.start()
-    path.write_text(high)
-    node.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: "reload failed" in node.log())
-    assert "need feature level 5" in node.log().split("received SIGHUP")[1]
-    with pytest.raises(redis.ResponseError, match="need feature level 5"):
-        node.call("ACL", "LOAD")
-    finalize([node])
-    for each in node.restart(), make_node(*node.options).start():
-        assert "db=0,16" in str(each.call("ACL", "LIST"))
+def test_an_acl_file_names_a_high_database(start_node, tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("user site on (db=0,16)\n")
+    node = start_node(*MANY, "--aclfile", path)
+    assert "db=0,16" in str(node.call("ACL", "LIST"))
 
 
 @pytest.mark.full

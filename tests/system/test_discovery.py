@@ -143,8 +143,7 @@ def test_bind_source_addr(make_node):
         node = make_node("--bind-source-addr", "127.0.0.7", "--ring-seeds",
                          f"127.0.0.1:{seed.getsockname()[1]}")
         node.start(wait=False)
-        # The check for a ring of release 0.1 connects first, and then the bus.
-        assert next_source() == next_source() == "127.0.0.7"
+        assert next_source() == "127.0.0.7"
         wait_for(lambda: node.call("CONFIG", "SET", "bind-source-addr",
                                    "127.0.0.8"))
         wait_for(lambda: next_source() == "127.0.0.8")

@@ -10,7 +10,6 @@ import pytest
 import redis
 
 from harness import SERVER, TIMEOUT, pairs, run, wait_for
-from releases import finalize, restore
 from test_applications import application, require
 
 MB = 1024 * 1024
@@ -178,20 +177,6 @@ def test_the_rules_of_a_removed_node_end(make_ring):
     assert ring[0].ctl("leave", ring[3].id(), "--yes",
                        "--wait").returncode == 0
     await_policy(ring[:3], None)
-
-
-@pytest.mark.full
-def test_rules_wait_for_the_feature_level(make_node):
-    node = make_node()
-    restore(node, "level4", "saved")
-    node.start()
-    commands = [(name, "SET", 1, POLICY, "noeviction")
-                for name in ("KULA.PREFIX", "KULA.DATABASE")]
-    for command in commands:
-        with refused("feature level"):
-            node.call(*command)
-    finalize([node])
-    assert all(node.call(*command) for command in commands)
 
 
 @pytest.mark.full

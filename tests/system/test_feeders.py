@@ -8,7 +8,7 @@ import pytest
 
 from harness import SERVER, TIMEOUT, wait_for
 from ports import free_port
-from releases import HIGHEST_LEVEL, LATEST, finalize, old_server
+from releases import LATEST, finalize, old_server
 from test_datacenters import start_two
 
 pytestmark = pytest.mark.full
@@ -95,7 +95,7 @@ def test_feeders_work_through_an_upgrade(make_ring):
         wait_for_feeder(west)
     assert crossings(east, lambda: write(east, west, "a")) < 1.5
 
-    finalize(ring, HIGHEST_LEVEL - 1)
+    finalize(ring)
     wait_for_feeder(west)
     assert crossings(east, lambda: write(east, west, "b")) < 1.5
     assert all(node.call("KULA.LOCAL", f"step{step}:0")

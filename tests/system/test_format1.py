@@ -82,9 +82,8 @@ def test_manifest_is_ignored_after_a_downgrade(start_node, restore):
     assert_whole(node.start(), LATEST)
 
 
-def test_only_new_rings_default_to_safe_conditional_writes(make_node, restore):
-    upgraded, fresh = make_node("--appendonly", "yes"), make_node()
-    restore("single", upgraded)
-    assert upgraded.start().info("ring")["conditional_writes_safe"] == 0
-    assert fresh.start().info("ring")["conditional_writes_safe"] == 1
-    assert fresh.restart().info("ring")["conditional_writes_safe"] == 1
+def test_conditional_writes_become_safe(make_node, restore):
+    node = make_node("--appendonly", "yes")
+    restore("single", node)
+    for _ in range(2):
+        assert node.restart().info("ring")["conditional_writes_safe"] == 1

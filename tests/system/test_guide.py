@@ -246,19 +246,15 @@ def test_procedures_work_in_order(root, start_group, monkeypatch):  # noqa: F811
 
 
 @pytest.mark.full
-def test_a_ring_of_the_former_guide_works_and_adopts_a_ring_file(
+def test_a_ring_with_its_own_ca_adopts_a_ring_file(
         root, monkeypatch):  # noqa: F811
-    reader, former = Reader(root), root / "root/ring"
-    commands = (TOP / "tests/system/guide_0.8.txt").read_text()
+    reader, own = Reader(root), root / "root/ring"
+    commands = (TOP / "tests/system/own_ca_ring.txt").read_text()
     made = shell(reader.script(commands), env=reader.env)
     assert "\nHEALTHY: ring shop, 3" in made
-    monkeypatch.chdir(former / "kula")
-    cache = connect(reader, (former / "app.password").read_text().strip())
+    monkeypatch.chdir(own)
+    cache = connect(reader, (own / "app.password").read_text().strip())
     cache.set("greeting", "hello")
-    address = reader.localize("10.0.0.2"), reader.port
-    certificate = ssl.get_server_certificate(address)
-    shell(". ./env; sh deploy", cwd=former, env=reader.env)
-    wait_for(lambda: ssl.get_server_certificate(address) != certificate)
 
     reader.look_up("Adopt a ring file")
     reader.look_up("Start the ring", 1)

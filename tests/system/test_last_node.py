@@ -8,7 +8,6 @@ import redis
 
 from harness import TIMEOUT, wait_for
 from production_ring import production_ring
-from releases import LATEST, finalize, old_server
 
 
 def django_cache(ring):
@@ -110,34 +109,3 @@ def test_a_cut_off_zone_refuses_commands_with_majority(make_ring):
     ring.heal()
     ring.wait_healthy()
     assert ring[3].client().mget(keys) == ["new"] * len(keys)
-
-
-@pytest.mark.full
-def test_majority_waits_for_the_end_of_an_upgrade(make_ring):
-    ring = in_three_zones(make_ring(4))
-    new, old = ring[0].server, old_server(LATEST)
-    options = ring[0].options
-
-    def restart(node, server, *more):
-        node.stop()
-        node.server = server
-        if node is ring[0]:
-            node.options = [*options, *more]
-        ring.start()
-
-    for node in ring:
-        node.server = old
-    ring.start()
-    restart(ring[0], new, "--sloppy-quorum", "majority")
-    wait_for(lambda: "sloppy-quorum-unused" in codes(ring[0]))
-    with pytest.raises(redis.ResponseError, match="level 12"):
-        ring[0].call("KULA.CONFIG", "SET", "sloppy-quorum", "majority")
-    restart(ring[0], old)
-    assert all("majority" not in node.log().replace("no majority", "")
-               for node in ring[1:])
-    assert ring[0].call("CONFIG", "GET", "sloppy-quorum")[1] == "0"
-    for node in ring:
-        restart(node, new)
-    assert "zone-can-be-stale" not in codes(ring[0])
-    finalize(ring, before=11)
-    wait_for(lambda: "zone-can-be-stale" in codes(ring[0]))

@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from harness import SERVER, wait_for
-from releases import LATEST, finalize, found_at_level, old_server
+from releases import LATEST, old_server
 from test_pubsub import receive, subscribe
 
 SCRIPT = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'c', ARGV[1])"
@@ -106,46 +106,16 @@ def test_a_subscriber_is_disconnected_after_a_loss(start_ring):
 
 @pytest.mark.full
 @pytest.mark.parametrize("old_count", [1, 2])
-def test_a_mixed_ring_keeps_the_promises_of_level_9(make_ring, old_count):
+def test_a_mixed_ring_keeps_the_order_in_a_short_freeze(make_ring, old_count):
     ring = make_ring(3, "--node-timeout-ms", 60000)
     for node in ring:
         node.server = old_server(LATEST)
-    found_at_level(ring, 9)
-
-    def upgrade(nodes):
-        for node in nodes:
-            node.server = SERVER
-            node.restart()
-            ring.wait_healthy()
-
-    upgrade(ring[old_count:])
+    for node in ring.start()[old_count:]:
+        node.server = SERVER
+        node.restart()
+        ring.wait_healthy()
     for home in ring:
         wait_for(lambda: check_order_in_short_freeze(ring, home))
-
-    # Below level 10, a longer freeze loses messages. Both releases say so.
-    for home, far in (ring[0], ring[2]), (ring[2], ring[0]):
-        listener = subscribe(far, "c")
-        lost = total([home], "pubsub_feeds_lost")
-        far.pause()
-        wait_for(lambda: total([home], "pubsub_feeds_lost") > lost)
-        home.call("PUBLISH", "c", "lost")
-        far.resume()
-        with pytest.raises(redis.ConnectionError):
-            receive(listener)
-        listener.close()
-        ring.wait_healthy()
-    assert total(ring, "pubsub_loss_disconnections") == 2
-
-    upgrade(ring[:old_count])
-    finalize(ring, 9)
-    home, far = followers(ring)
-    listener = subscribe(far, "c")
-    silences = total([home], "pubsub_feeds_interrupted")
-    far.pause()
-    wait_for(lambda: total([home], "pubsub_feeds_interrupted") > silences)
-    home.call("PUBLISH", "c", "kept")
-    far.resume()
-    assert receive(listener)["data"] == "kept"
 
 
 @pytest.mark.full

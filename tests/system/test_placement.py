@@ -9,7 +9,6 @@ from collections import Counter
 import pytest
 
 from harness import TIMEOUT, TOP, pairs, wait_for
-from releases import finalize, found_at_level
 from steady_load import SteadyLoad
 
 SLOTS = 16384
@@ -132,18 +131,6 @@ def test_a_nearly_full_ring_moves_copies_directly(start_ring):
         node.call("CONFIG", "SET", "maxmemory", "12mb")
     wait_for(lambda: plan(ring[0], "leave", 8, "--force")["slots_to_move"]
              < 1.2 * least, "a plan with direct moves")
-
-
-@pytest.mark.full
-def test_an_upgraded_ring_keeps_its_tokens_until_told(make_ring):
-    ring = found_at_level(make_ring(4, "--ring-weight", 1), 4)
-    refusal = ring[0].ctl("rebalance", "--yes")
-    assert refusal.returncode == REFUSED and "finalize" in refusal.stderr
-    finalize(ring)
-    ring.add()
-    assert len(set_sizes(ring.start()[0])) == 10
-    change(ring[0], "rebalance")
-    await_one_set_each(ring)
 
 
 @pytest.mark.full

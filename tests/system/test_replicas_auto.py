@@ -10,7 +10,6 @@ import pytest
 
 from harness import TOP, pairs, run, wait_for
 from private_machine import IS_CGROUP2, parent_cgroups
-from releases import found_at_level
 
 MAXMEMORY, SIZE = 96 << 20, 4000
 
@@ -76,17 +75,6 @@ def test_min_replicas_is_checked_against_three(make_node):
     node = make_node("--replicas", "auto", "--min-replicas-to-write", 2)
     assert node.start(wait=False).process.wait() != 0
     assert "min-replicas-to-write must be less" in node.log()
-
-
-@pytest.mark.full
-def test_ring_of_level_6_keeps_three_copies(make_ring):
-    ring = found_at_level(make_ring(1), 6)
-    ring[0].call("SET", "key", 1)
-    for node in ring.add(2):
-        node.options += ["--replicas", "auto"]
-    ring.start()
-    assert status(ring[1:])["replicas_mode"] == "fixed"
-    assert "feature level 7" in ring[1].ctl("replicas", "auto", "--yes").stderr
 
 
 @pytest.mark.full

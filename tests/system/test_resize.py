@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import TIMEOUT, pairs, wait_for
-from releases import finalize, found_at_level
 
 SLOTS = 16384
 DATA = {f"key:{i}": f"value {i}" * 20 for i in range(2000)}
@@ -185,19 +184,6 @@ def test_leave_says_that_a_dead_leaver_is_still_a_member(start_ring):
     assert leaver.start(wait=False).wait() is not None
     assert (leaver.dir / "kula.removed").exists()
     assert_equal_shares(ring[:3], 3)
-
-
-@pytest.mark.full
-def test_the_change_waits_for_a_dead_leaver_until_finalize(make_ring):
-    ring = throttled(found_at_level(make_ring(4, "--io-threads", 1), 11))
-    ctl(ring[0], "leave", number(ring[3]), "--yes")
-    kill_in_its_drain(ring[3], ring[0])
-    wait_for(lambda: "to hand over its keys, hints and clients. It is down"
-             in ring[0].ctl("jobs").stdout)
-    ctl(ring[0], "jobs", "--wait=8", code=5)
-    ring[3].start(wait=False).wait()
-    await_healthy(ring[:3])
-    finalize(ring[:3], 11)
 
 
 @pytest.mark.full

@@ -10,16 +10,17 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import level8_data
+import stopped_rings_data
 from harness import SERVER, TIMEOUT, wait_for
 from level4_data import (check_keys, check_rules, check_users_and_functions,
                          read_keys, write_keys, write_rules)
-from releases import (HIGHEST_LEVEL, LATEST, finalize, found_at_level, level,
-                      old_server, restore)
+from releases import (FLOOR_LEVEL, HIGHEST_LEVEL, LATEST, TOO_OLD, finalize,
+                      level, old_server, restore, restore_ring, unpacked)
 from test_applications import application, require
 
 pytestmark = pytest.mark.full
 
-OLD_LEVEL = HIGHEST_LEVEL - 1
+BEFORE_DB, UPGRADED_DB = 9, 2
 REFUSED = 8
 PAUSE = 0.1  # seconds between a client's rounds
 # These have no common prefix, so no learned rule brings them into one set.
@@ -35,13 +36,11 @@ def old():
 
 @pytest.fixture
 def old_ring(make_ring, old):
-    def start(count, *options, old_level=OLD_LEVEL):
+    def start(count, *options):
         ring = make_ring(count, *options)
         for node in ring:
             node.server = old
-        if old_level < OLD_LEVEL:
-            return found_at_level(ring, old_level)
-        assert {level(node) for node in ring.start()} == {old_level}
+        assert {level(node) for node in ring.start()} == {FLOOR_LEVEL}
         return ring
 
     return start
@@ -161,36 +160,53 @@ class Load(contextlib.ExitStack):
         print(totals["shared"], "rounds;", sum(self.jobs.values()), "jobs")
 
 
-@pytest.mark.parametrize("appendonly, old_level", [
-    ("no", OLD_LEVEL), ("yes", OLD_LEVEL), ("yes", OLD_LEVEL - 1)])
-def test_forward_back_and_forward_under_load(old_ring, old, appendonly,
-                                             old_level):
-    require("npm")
-    ring = old_ring(5, "--appendonly", appendonly, old_level=old_level)
-    write_rules(ring[0])
-    write_keys(ring)
-    expected = read_keys(ring[0])
+def go_forward_back_and_forward(ring, old):
+    """Move five nodes between the releases under load. Finalize last."""
+    write_keys(ring, db=BEFORE_DB)
+    expected = read_keys(ring[0], db=BEFORE_DB)
     with Load(ring) as load:
         with load.bullmq(ring[3:]):
             load.switch(ring[:3], SERVER)
         with load.bullmq(ring[:2]):
             load.switch(ring[3:], SERVER)
-            write_keys(ring, db=2)
+            assert {level(node) for node in ring} == {FLOOR_LEVEL}
+            write_keys(ring, db=UPGRADED_DB)
             load.switch(ring[2:], old)
         with load.bullmq(ring[3:]):
             load.switch(ring[:2], old)
-            check_keys(ring[0], expected, db=2)
+            check_keys(ring[0], expected, db=UPGRADED_DB)
             load.switch(ring[:3], SERVER)
         with load.bullmq(ring[:2]):
             load.switch(ring[3:], SERVER)
-            finalize(ring, old_level)
+            finalize(ring)
             load.await_progress()
     load.check_totals()
-    check_keys(ring[0], expected)
+    check_keys(ring[0], expected, db=BEFORE_DB)
     for node in ring:
         check_rules(node)
         check_users_and_functions(node)
         assert "malformed" not in node.log()
+
+
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_forward_back_and_forward_under_load(old_ring, old, appendonly):
+    require("npm")
+    ring = old_ring(5, "--appendonly", appendonly)
+    write_rules(ring[0])
+    go_forward_back_and_forward(ring, old)
+
+
+def test_the_same_for_a_ring_that_was_never_finalized(make_ring, old):
+    require("npm")
+    ring = make_ring(3, "--appendonly", "yes")
+    restore_ring(ring, "stopped-rings", TOO_OLD)
+    for newcomers in 0, 2:
+        ring.add(newcomers)
+        for node in ring:
+            node.server = old
+        assert {level(node) for node in ring.start()} == {FLOOR_LEVEL - 1}
+    go_forward_back_and_forward(ring, old)
+    stopped_rings_data.check(ring[0], unpacked("stopped-rings") / TOO_OLD)
 
 
 def switch(ring, node, server):
@@ -206,9 +222,8 @@ def wipe(node):
     node.dir.mkdir()
 
 
-@pytest.mark.parametrize("old_level", range(5, HIGHEST_LEVEL))
-def test_a_mixed_ring_flushes(old_ring, old_level):
-    ring = old_ring(4, old_level=old_level)
+def test_a_mixed_ring_flushes(old_ring):
+    ring = old_ring(4)
     keys = [f"key{i}" for i in range(100)]
     for node in ring[:2]:
         switch(ring, node, SERVER)
@@ -227,7 +242,6 @@ def check_current_reads(ring, clients):
 
 @pytest.mark.parametrize("options", [(), ("--read-quorum", 1)])
 def test_r_1_stays_current_in_a_mixed_ring(old_ring, options):
-    """Only upgraded nodes take leases for it, also from the others."""
     def connect():
         clients = [node.client() for node in ring]
         for client in clients:
@@ -243,7 +257,7 @@ def test_r_1_stays_current_in_a_mixed_ring(old_ring, options):
              "reads under a lease")
     for node in ring[2:]:
         switch(ring, node, SERVER)
-    finalize(ring, OLD_LEVEL)
+    finalize(ring)
     check_current_reads(ring, connect())
 
 
@@ -270,7 +284,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
             assert (f":{ring[2].port}) runs an older release"
                     in result.stdout + result.stderr)
     switch(ring, ring[2], SERVER)
-    finalize(ring, OLD_LEVEL)
+    finalize(ring)
 
     ring[2].stop()
     ring[2].server = old
@@ -320,11 +334,11 @@ def test_an_empty_node_keeps_the_level_of_the_ring(old_ring, old, kind):
         for other in ring[1:]:
             other.resume()
     ring.start()
-    assert level(node) == OLD_LEVEL
+    assert level(node) == FLOOR_LEVEL
     switch(ring, node, old)
     assert node.call("GET", "key") == "value"
     for member in ring:
-        assert b"feature-level %d " % OLD_LEVEL in (
+        assert b"feature-level %d " % FLOOR_LEVEL in (
             member.dir / "kula.members").read_bytes()
 
 
@@ -332,8 +346,8 @@ def test_a_single_node_can_roll_back(start_node, old):
     node = start_node("--appendonly", "yes", server=old)
     for count, node.server in enumerate([SERVER, SERVER, old, SERVER], 1):
         assert node.restart().call("INCR", "starts") == count
-        assert level(node) == OLD_LEVEL
-    finalize([node], OLD_LEVEL)
+        assert level(node) == FLOOR_LEVEL
+    finalize([node])
 
 
 def test_data_that_needs_a_dictionary_can_roll_back(make_node, old):
@@ -403,5 +417,5 @@ def test_messages_keep_their_order_in_a_mixed_ring(old_ring):
         node.stop()
         node.server = SERVER
         check_messages(ring.start())
-    finalize(ring, OLD_LEVEL)
+    finalize(ring)
     check_messages(ring)

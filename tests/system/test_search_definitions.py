@@ -11,7 +11,6 @@ import redis
 from admin_port import AdminPort
 from harness import pairs, wait_for
 from production_ring import production_ring
-from releases import LATEST, finalize, found_at_level, old_server, restore
 from test_follow import follow  # noqa: F401
 
 BOOKS = ("ON JSON PREFIX 2 book: b: STOPWORDS 1 le NOFREQS SCORE 0.5 SCHEMA"
@@ -92,53 +91,9 @@ def test_a_new_node_has_search_and_keeps_its_indexes(make_node):
         2, "d:1", "d:2"]
 
 
-def test_an_upgraded_node_waits_for_its_operator(make_node):
-    node = make_node()
-    restore(node, "level11", "saved")
-    assert not has_search(node.start())
-    node.call("CONFIG", "SET", "search", "yes")
-    refuses(node.call, "upgrade finalize", "FT.CREATE", "tags", *TAGS)
-    node.call("CONFIG", "SET", "search", "auto")
-    finalize([node], 11)
-    assert not has_search(node) and not has_search(node.restart())
-    set_search(node, "yes")
-    assert has_search(node.restart())
-
-
-def test_a_node_without_a_bus_remembers_its_origin(make_node, tmp_path):
-    new = without_bus(make_node, tmp_path)
-    assert has_search(new.start()) and has_search(new.restart())
-    new.stop()
-    old = without_bus(make_node, tmp_path)
-    restore(old, "level11", "saved")
-    assert not has_search(old.start())
-
-
-@pytest.mark.ci
-def test_new_members_follow_an_upgraded_ring(make_ring):
-    ring = found_at_level(make_ring(3), 11)
-    finalize(ring, 11)
-    assert not any(map(has_search, ring))
-    set_search(ring[1], "yes")
-    wait_for(lambda: all(map(has_search, ring)))
-
-
-@pytest.mark.full
-def test_an_index_does_not_reach_the_last_release(make_node):
-    """An empty node founds a ring, and then yields to one of that release."""
-    old = make_node(server=old_server(LATEST)).start()
-    old.call("SET", "key", 1)
-    new = make_node().start()
-    new.call("FT.CREATE", "my-index", *TAGS)
-    new.stop()
-    new.options += ["--ring-seeds", f"127.0.0.1:{old.bus_port}"]
-    new.start()
-    wait_for(lambda: new.call("GET", "key") == "1")
-    new.call("ACL", "SETUSER", "ann", "+@search")
-    wait_for(lambda: "ann" in old.call("ACL", "USERS"))
-    assert not has_search(new)
-    for node in old, new:
-        assert b"my-index" not in (node.dir / "kula.catalog").read_bytes()
+def test_a_new_node_without_a_bus_has_search(make_node, tmp_path):
+    node = without_bus(make_node, tmp_path)
+    assert has_search(node.start()) and has_search(node.restart())
 
 
 @pytest.mark.ci

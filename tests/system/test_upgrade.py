@@ -2,26 +2,17 @@
 
 tests/golden/ring-COMMIT.tar.xz holds the data directories of a ring of three
 that this commit's server wrote. That of the first release was killed, and the
-other was stopped by `kula-ctl upgrade prepare`. Neither has an agreed layout.
+other was stopped with its logs written. Neither has an agreed layout.
 level3_data.py describes the other states.
 """
-
-import contextlib
-import json
-import select
-import socket
-import socketserver
-import ssl
-import threading
 
 import pytest
 import redis
 
-from harness import (CTL, TIMEOUT, TOP, free_port, lasting_ring, pairs, run,
-                     wait_for)
+from harness import lasting_ring, pairs, wait_for
 from level3_data import (FIRST, LOGGED, LONG_STRINGS, SECOND, STOPS, check_all,
                          kill)
-from releases import STRINGS, finalize, restore, restore_ring
+from releases import FLOOR_LEVEL, finalize, level, restore, restore_ring
 from sample_data import change, dump, fill
 from test_log_loss import EXPECTED, contents, corrupt
 from test_requirepass import call, expect, set_password
@@ -53,65 +44,6 @@ def finish(ring):
     return ring
 
 
-def prepare(port, *options, code=0):
-    result = run(CTL, "-p", port, "upgrade", "prepare", "--yes", "--json",
-                 *options)
-    assert result.returncode == code, result.stdout + result.stderr
-    return json.loads(result.stdout)
-
-
-@contextlib.contextmanager
-def serving(handle):
-    """Yield a port on which handle(connection) serves each client."""
-    with socketserver.ThreadingTCPServer(
-            ("127.0.0.1", free_port()), lambda client, *_: handle(client),
-            bind_and_activate=False) as server:
-        server.allow_reuse_address = server.daemon_threads = True
-        server.server_bind()
-        server.server_activate()
-        threading.Thread(target=server.serve_forever, args=[0.05]).start()
-        try:
-            yield server.server_address[1]
-        finally:
-            server.shutdown()
-
-
-def without_feature_levels(node):
-    """Relay to a node, which then seems not to know KULA.FEATURE."""
-    def relay(client):
-        with contextlib.suppress(OSError), socket.create_connection(
-                (node.host, node.port)) as server:
-            while data := (source := select.select(
-                    [client, server], [], [])[0][0]).recv(1 << 16):
-                (server if source is client else client).sendall(
-                    data.replace(b"KULA.FEATURE", b"KULA.UNKNOWN"))
-
-    return serving(relay)
-
-
-def old_bus(authority=None):
-    """Answer every connection with the handshake of release 0.1."""
-    lines = (TOP / "tests/golden/handshake-challenge-release-1").read_text()
-    challenge = bytes.fromhex("".join(
-        line.partition("#")[0] for line in lines.splitlines()))
-
-    def answer(client):
-        if authority:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(*authority.node)
-            client = context.wrap_socket(client, server_side=True)
-        with client, contextlib.suppress(OSError):
-            while client.recv(4096):
-                client.sendall(challenge)
-
-    return serving(answer)
-
-
-def files(node):
-    return {path: (path.stat().st_mtime_ns, path.stat().st_size)
-            for path in [node.dir, *node.dir.rglob("*")]}
-
-
 def test_new_ring_is_at_the_highest_level(start_node):
     node = start_node()
     feature = pairs(node.call("KULA.FEATURE"))
@@ -135,7 +67,6 @@ def test_ring_fixture(make_ring, collections, commit, options):
         assert (WARNING in node.log()) == (commit == FIRST)
     assert ring[0].call("HINCRBY", "new hash", "field", 1) == 1
     finalize(ring)
-    assert "needs no preparation" in prepare(ring[0].port, code=8)["error"]
 
 
 @pytest.mark.parametrize("fixtures", [
@@ -145,7 +76,7 @@ def test_single_node_fixture(make_node, collections, fixtures):
     for fixture in fixtures:
         restore(node, fixture)
     for _ in range(2):
-        assert pairs(node.restart().call("KULA.FEATURE"))["level"] == 4
+        assert level(node.restart()) == FLOOR_LEVEL
         if "level3" in fixtures:
             assert dump(node.client()) == collections
             assert node.call("FCALL", "answer", 0) == 42
@@ -154,7 +85,7 @@ def test_single_node_fixture(make_node, collections, fixtures):
         else:
             assert node.call("GET", "text") == "changed"
         wait_for(lambda: not (node.dir / "kula.upgrade").exists())
-    assert "\nversion 4\n" in (node.dir / "kula.node").read_text()
+    assert f"\nversion {FLOOR_LEVEL}\n" in (node.dir / "kula.node").read_text()
     assert WARNING not in node.log()
 
 
@@ -165,24 +96,6 @@ def test_restart(stopped, collections, commit, count, stop):
                    *LOGGED * (stop == "kill"))
     check_all(finish(ring), commit, collections)
     assert commit == FIRST or not any(WARNING in node.log() for node in ring)
-
-
-@pytest.mark.full
-def test_prepare_writes_the_logs_and_stops_a_healthy_ring(start_ring):
-    ring = start_ring(3)
-    ring[0].client().mset(STRINGS)
-    with without_feature_levels(ring[0]) as port:
-        ring[2].stop()
-        wait_for(lambda: ring[0].ctl("status").returncode)
-        assert "not healthy" in prepare(port, code=8)["error"]
-        ring.start()
-        assert prepare(port, "--dry-run", "--wait")["dry_run"]
-        assert ring[0].info()["aof_enabled"] == 0
-        assert prepare(port, "--wait")["stopped"] == 3
-    for node in ring:
-        assert node.process.wait(TIMEOUT) == 0
-        node.options += LOGGED
-    assert ring.start()[1].call("MGET", *STRINGS) == list(STRINGS.values())
 
 
 @pytest.mark.full
@@ -228,19 +141,6 @@ def test_ring_that_is_killed_during_a_join(stopped):
     for node in finish(ring):
         assert node.call("MGET", *LONG_STRINGS) == list(LONG_STRINGS.values())
         assert WARNING in node.log()
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("uses_tls", [False, True])
-def test_new_binary_beside_an_old_ring(stopped, make_node, authority, uses_tls):
-    tls = [*authority.server_options(), "--tls-cluster", "yes"] * uses_tls
-    with old_bus(authority if uses_tls else None) as port:
-        for node in stopped("differing", 1, *LOGGED)[0], make_node():
-            node.options += ["--ring-seeds", f"127.0.0.1:{port}", *tls]
-            before = files(node)
-            assert node.start(wait=False).process.wait(TIMEOUT) == 1
-            assert "kula-ctl upgrade prepare" in node.log()
-            assert files(node) == before
 
 
 @pytest.mark.full

@@ -251,7 +251,7 @@ def test_a_ring_with_its_own_ca_adopts_a_ring_file(
     reader, own = Reader(root), root / "root/ring"
     commands = (TOP / "tests/system/own_ca_ring.txt").read_text()
     made = shell(reader.script(commands), env=reader.env)
-    assert "\nHEALTHY: ring shop, 3" in made
+    assert made.startswith("HEALTHY: ring shop, 3")
     monkeypatch.chdir(own)
     cache = connect(reader, (own / "app.password").read_text().strip())
     cache.set("greeting", "hello")

@@ -163,6 +163,11 @@ check_PROGRAMS += tests/sim/set_stories
 tests_sim_set_stories_SOURCES = tests/sim/stories/set_stories.c $(set_world_sources)
 tests_sim_set_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_stories_LDADD = $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/election_stories
+tests_sim_election_stories_SOURCES = tests/sim/stories/election_stories.c \
+	$(set_world_sources)
+tests_sim_election_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_election_stories_LDADD = $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/set_table
 tests_sim_set_table_SOURCES = tests/sim/set_table.c
 tests_sim_set_table_CPPFLAGS = $(TEST_CPPFLAGS)

@@ -4,6 +4,8 @@
  */
 #include "set_world.h"
 
+#include <stdio.h>
+
 enum { RESEND_BYTES_MAX = 600 };
 
 /* A disk record is the keys at that moment, followed by one of these. */
@@ -49,6 +51,21 @@ on_new_tenure(void *context, uint64_t above)
                         world_random(node->world, 3);
     node->world->totals.tenures++;
     return node->last_tenure * NODES_MAX + node->id;
+}
+
+static void
+on_explain(void *context, const char *act, uint32_t other, const char *reason)
+{
+    struct owner *node = context;
+    struct buf *lines = &node->world->reasons;
+    size_t start = lines->used;
+
+    buf_must_printf(lines, "%c %s", 'A' + (int)node->id, act);
+    if (other != RSET_NO_OWNER) buf_must_printf(lines, " %c", 'A' + (int)other);
+    buf_must_printf(lines, ": %s\n", reason);
+    if (node->world->is_noisy)
+        printf("%u %.*s", node->id, (int)(lines->used - start),
+               lines->data + start);
 }
 
 static void
@@ -229,6 +246,7 @@ owner_start(struct owner *node)
         .apply = on_apply,
         .log = on_log,
         .save = on_save,
+        .explain = on_explain,
         .begin_repair = on_begin_repair,
         .receive_piece = on_piece,
         .has_all_keys = on_end,

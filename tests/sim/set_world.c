@@ -41,6 +41,7 @@ world_free(struct world *world)
             byte_queue_clear(&world->links[node->id][to].stale);
         }
     }
+    buf_deinit(&world->reasons);
     buf_deinit(&world->versions);
     buf_deinit(&world->prefixes);
     mem_free(world);

@@ -120,6 +120,7 @@ struct world {
     bool has_threads; /* events reach a set while its writes execute */
     bool is_noisy;
 
+    struct buf reasons;  /* lines from `explain`; owner 0 is called A */
     struct buf versions; /* of struct version */
     struct buf prefixes; /* the keys at each position */
     struct keys committed;

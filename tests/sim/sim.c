@@ -2,12 +2,15 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "storage/store/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+static const struct sim *noisy_sim; /* the log's sink has no context */
 
 /* ---- events ---- */
 
@@ -144,6 +147,7 @@ sim_free(struct sim *sim)
             buf_deinit(&sim->callers[i][k].got);
         }
     }
+    if (noisy_sim == sim) noisy_sim = NULL;
     mem_free(sim->heap);
     mem_free(sim);
 }
@@ -185,10 +189,24 @@ sim_trace_add(struct sim *sim, struct bytes bytes)
         hash_mix(sim->trace ^ (uint64_t)sim->now_ms, hash_plain(bytes));
 }
 
+/* The reasons of votes and of changes of role come this way. */
+static void
+print_log_line(enum log_level level, const char *text)
+{
+    (void)level;
+    if (noisy_sim == NULL) return;
+    printf("%8lld ms  ", (long long)noisy_sim->now_ms);
+    if (noisy_sim->turn.is_open) printf("node %u: ", noisy_sim->turn.node);
+    printf("%s\n", text);
+}
+
 void
 sim_be_noisy(struct sim *sim)
 {
     sim->is_noisy = true;
+    noisy_sim = sim;
+    log_set_sink(print_log_line);
+    log_set_level(LOG_LEVEL_DEBUG);
 }
 
 /* ---- turns ---- */

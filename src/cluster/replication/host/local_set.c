@@ -1,6 +1,7 @@
 #include "cluster/replication/host/local_set.h"
 
 #include "base/feature_level.h"
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "cluster/member/ring_view.h"
@@ -52,6 +53,21 @@ on_new_tenure(void *context, uint64_t above)
 
     local->sets->status.elections++;
     return above >> 63 == 0 ? guard_mint(local->sets, above) : 0;
+}
+
+static void
+on_explain(void *context, const char *act, uint32_t other, const char *reason)
+{
+    const struct local_set *local = context;
+    const struct ring_set *set = local->set;
+    bool has_other = other != RSET_NO_OWNER;
+
+    /* No member has the number 0, which %.0u omits. */
+    log_line(LOG_LEVEL_DEBUG, "replica set %llu.%u: member %u %s%s%.0u: %s",
+             (unsigned long long)ring_set_epoch(set->id),
+             ring_set_index(set->id), set->members[local->self], act,
+             has_other ? " member " : "", has_other ? set->members[other] : 0U,
+             reason);
 }
 
 static void
@@ -231,6 +247,7 @@ static const struct rset_host host = {
     .expect = on_expect,
     .log = on_log,
     .save = on_save,
+    .explain = on_explain,
     .begin_repair = on_begin_repair,
     .receive_piece = on_piece,
     .has_all_keys = on_has_all_keys,

@@ -4,7 +4,7 @@
  * A vote is a status whose promise is the candidate's tenure. An owner stands
  * only if the statuses say that it would win, and withdraws when they say that
  * it cannot. Of two rivals, the one with the lower tenure yields. So elections
- * need no timers.
+ * need no timers. Each vote and change of role is explained to the host.
  */
 #include "cluster/replication/log/state.h"
 
@@ -13,6 +13,16 @@ static bool
 includes(uint32_t group, uint32_t owner)
 {
     return (group >> owner) & 1;
+}
+
+/* Return why an elector's promise is no vote for the candidate, or NULL. */
+static const char *
+objection(const struct set_status *voter, const struct set_status *candidate)
+{
+    if (voter->may_have_lost) return "it may have lost entries";
+    if (position_less(candidate->position, set_status_claim(voter)))
+        return "it is ahead of the candidate";
+    return NULL;
 }
 
 /* Return true if the votes prove that `candidate` has every committed entry.
@@ -26,12 +36,8 @@ has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
     if (!set_status_is_whole(own) && (!own->is_forked || own->may_have_lost))
         return false;
     group &= set->electors;
-    for (uint32_t i = 0; i < set->options.owners; i++) {
-        const struct set_status *voter = &set->owners[i].status;
-
-        votes += includes(group, i) && !voter->may_have_lost &&
-                 !position_less(own->position, set_status_claim(voter));
-    }
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        votes += includes(group, i) && !objection(&set->owners[i].status, own);
     return votes >= set_election_quorum(set) &&
            set_mask_count(group) >= set->options.quorum;
 }
@@ -154,14 +160,17 @@ voters(const struct rset *set)
     return group;
 }
 
-static uint64_t
-highest_promise(const struct rset *set)
+/* Return the owner with the highest promise; this one, if none is higher. */
+static uint32_t
+latest_owner(const struct rset *set)
 {
-    uint64_t highest = 0;
+    uint32_t latest = set->options.self;
 
-    for (uint32_t i = 0; i < set->options.owners; i++)
-        highest = max_u64(highest, set->owners[i].status.promise);
-    return highest;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].status.promise > set->owners[latest].status.promise)
+            latest = i;
+    }
+    return latest;
 }
 
 /* Return the reachable owner that should lead instead of us, if any. */
@@ -227,18 +236,21 @@ can_take_over(const struct rset *set, const struct set_owner *owner)
            !position_less(status->position, set_status_claim(set->own));
 }
 
-/* Return true if an owner that should replace us has all that we have. */
-static bool
-has_handed_over(const struct rset *set)
+/* Return an owner that should replace us and has all that we have, or
+ * RSET_NO_OWNER. */
+static uint32_t
+successor(const struct rset *set)
 {
     const struct set_owner *preferred = preferred_owner(set);
 
     if (!set->own->is_stopping)
-        return preferred != NULL && can_take_over(set, preferred);
+        return preferred != NULL && can_take_over(set, preferred)
+                   ? (uint32_t)(preferred - set->owners)
+                   : RSET_NO_OWNER;
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        if (can_take_over(set, &set->owners[i])) return true;
+        if (can_take_over(set, &set->owners[i])) return i;
     }
-    return false;
+    return RSET_NO_OWNER;
 }
 
 /* The pause for a preferred owner starts only when it has been sent everything,
@@ -296,9 +308,27 @@ take_role(struct rset *set, enum set_role role)
 }
 
 static void
+explain(const struct rset *set, const char *act, uint32_t other,
+        const char *reason)
+{
+    if (set->options.host->explain != NULL)
+        set->options.host->explain(set->options.context, act, other, reason);
+}
+
+void
+set_election_step_down(struct rset *set, uint32_t other, const char *reason)
+{
+    ASSERT(set->own->role != SET_FOLLOWER && set->executing == 0);
+    take_role(set, SET_FOLLOWER);
+    explain(set, other == RSET_NO_OWNER ? "steps down" : "steps down for",
+            other, reason);
+}
+
+static void
 promise(struct rset *set, uint64_t tenure, enum set_role role)
 {
     ASSERT(tenure > set->own->promise);
+    ASSERT(set->own->role == SET_FOLLOWER && role != SET_PRIMARY);
     set->own->promise = tenure;
     set->own->is_withholding = set->has_provisional;
     set->is_receiving = false; /* a repair belongs to one tenure */
@@ -317,6 +347,7 @@ continue_from_mixed_copy(struct rset *set)
     struct set_status *own = set->own;
     struct position seal = set->sessions.seal;
 
+    ASSERT(own->is_repairing && !own->is_forked);
     if (position_less(own->position, seal) || own->position.index < seal.index)
         seal = (struct position){0};
     own->is_repairing = own->is_damaged = false;
@@ -337,6 +368,7 @@ continue_from_forked_copy(struct rset *set)
 {
     struct set_status *own = set->own;
 
+    ASSERT(own->is_repairing && !own->is_damaged);
     own->is_repairing = own->is_forked = false;
     set_copy_jump(set,
                   (struct position){own->promise, own->position.index + 1});
@@ -348,7 +380,15 @@ begin_tenure(struct rset *set)
 {
     struct set_entry first = {.kind = SET_ENTRY_FIRST};
 
+    ASSERT(set->own->role == SET_CANDIDATE && !set->is_receiving);
+    ASSERT(latest_owner(set) == set->options.self);
+    /* No entry has this tenure yet, so its first index is unambiguous. */
+    ASSERT(set_status_claim(set->own).tenure < set->own->promise);
     CHECK_RULES(set_check_election(set));
+    explain(set, "leads", RSET_NO_OWNER,
+            has_quorum(set, voters(set), set->options.self)
+                ? "a quorum has voted for it"
+                : "all owners have answered, and none has a better copy");
     take_role(set, SET_PRIMARY);
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].stream.state = STREAM_NONE;
@@ -361,39 +401,80 @@ begin_tenure(struct rset *set)
     set_copy_save(set);
 }
 
-static bool
-may_keep_role(const struct rset *set)
+static void
+review_role(struct rset *set)
 {
-    if (highest_promise(set) > set->own->promise || has_handed_over(set))
-        return false;
-    return set->own->role == SET_PRIMARY ||
-           (wins_with(set, voters(set) | reachable(set, SET_CANDIDATE)) &&
-            !defers_to_prompt_owner(set));
+    uint32_t self = set->options.self;
+    uint32_t latest = latest_owner(set), next = successor(set);
+
+    if (latest != self) {
+        set_election_step_down(set, latest, "there is a later tenure");
+    } else if (next == self) {
+        set_election_step_down(set, RSET_NO_OWNER, "its rank has fallen");
+    } else if (next != RSET_NO_OWNER) {
+        set_election_step_down(set, next,
+                               set->own->is_stopping
+                                   ? "it is stopping"
+                                   : "an owner of a higher rank has caught up");
+    } else if (set->own->role == SET_PRIMARY) {
+        return;
+    } else if (!wins_with(set, voters(set) | reachable(set, SET_CANDIDATE))) {
+        set_election_step_down(set, RSET_NO_OWNER, "it cannot win");
+    } else if (defers_to_prompt_owner(set)) {
+        set_election_step_down(set, RSET_NO_OWNER,
+                               "a rival needs no vote of an avoided owner");
+    }
 }
 
-/* Follow a later primary. Vote for a later candidate only without a primary, so
- * that an owner with a bad link cannot depose one that works. */
+/* Vote only without a primary, so that an owner with a bad link cannot depose
+ * one that works. A refusal is silence, and may still turn into a vote. */
 static void
-follow_later_tenures(struct rset *set)
+answer_candidate(struct rset *set, uint32_t candidate)
+{
+    struct set_owner *owner = &set->owners[candidate];
+    bool is_later = owner->status.promise > set->own->promise;
+
+    if (is_later && set->own->leader != SET_PRIMARY) {
+        const char *why_not = set_is_elector(set, set->options.self)
+                                  ? objection(set->own, &owner->status)
+                                  : "it is no elector";
+
+        promise(set, owner->status.promise, SET_FOLLOWER);
+        explain(set, why_not ? "promises without a vote to" : "votes for",
+                candidate, why_not ? why_not : "it has no primary");
+    } else if (owner->answered_tenure != owner->status.promise) {
+        explain(set, "refuses", candidate,
+                is_later ? "it has a primary"
+                         : "it has promised a later tenure");
+    }
+    owner->answered_tenure = owner->status.promise;
+}
+
+static void
+answer_other_tenures(struct rset *set)
 {
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
-        if (status->promise <= set->own->promise) continue;
-        if (status->role == SET_PRIMARY ||
-            (status->role == SET_CANDIDATE && set->own->leader != SET_PRIMARY))
-            promise(set, status->promise, SET_FOLLOWER);
+        if (status->promise == set->own->promise) continue;
+        if (status->role == SET_CANDIDATE) answer_candidate(set, i);
+        if (status->role != SET_PRIMARY || status->promise < set->own->promise)
+            continue;
+        promise(set, status->promise, SET_FOLLOWER);
+        explain(set, "follows", i, "that primary has a later tenure");
     }
 }
 
 static void
 stand(struct rset *set)
 {
-    uint64_t highest = highest_promise(set);
+    uint64_t highest = set->owners[latest_owner(set)].status.promise;
     uint64_t tenure =
         set->options.host->new_tenure(set->options.context, highest);
 
-    if (tenure > highest) promise(set, tenure, SET_CANDIDATE);
+    if (tenure <= highest) return;
+    promise(set, tenure, SET_CANDIDATE);
+    explain(set, "stands", RSET_NO_OWNER, "enough owners have no primary");
 }
 
 void
@@ -401,13 +482,12 @@ set_election_advance(struct rset *set)
 {
     struct set_status *own = set->own;
 
-    take_role(set, own->role != SET_FOLLOWER && may_keep_role(set)
-                       ? own->role
-                       : SET_FOLLOWER);
-    follow_later_tenures(set);
+    if (own->role != SET_FOLLOWER) review_role(set);
+    take_role(set, own->role);
+    answer_other_tenures(set);
     update_ranks(set);
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
-        !is_another_awaited(set) && !has_handed_over(set) &&
+        !is_another_awaited(set) && successor(set) == RSET_NO_OWNER &&
         !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&
         !defers_to_prompt_owner(set) &&
         wins_with(set, reachable(set, SET_FOLLOWER)))
@@ -420,7 +500,7 @@ bool
 rset_may_stop(const struct rset *set)
 {
     bool may_stop = set->own->is_stopping && set->own->role == SET_FOLLOWER &&
-                    has_handed_over(set);
+                    successor(set) != RSET_NO_OWNER;
 
     if (may_stop) CHECK_RULES(set_check_stop(set));
     return may_stop;

@@ -282,7 +282,8 @@ rset_damage(struct rset *set)
      * win that vote. */
     for (uint32_t i = 0; i < set->options.owners; i++)
         set_stream_drain(set, i);
-    own->role = own->leader = SET_FOLLOWER;
+    if (own->role != SET_FOLLOWER)
+        set_election_step_down(set, RSET_NO_OWNER, "it has lost a key");
     own->is_repairing = own->is_damaged = true;
     own->is_forked = set->is_receiving = false;
     own->is_withholding = set->has_provisional;

@@ -36,6 +36,10 @@ struct rset_host {
      * durable before any later message or client's reply leaves, and before
      * any later change is durable. */
     void (*save)(void *context);
+    /* Optional. This owner has answered a candidate or changed its role. The
+     * texts read "ACT [OTHER]: REASON"; `other` may be RSET_NO_OWNER. */
+    void (*explain)(void *context, const char *act, uint32_t other,
+                    const char *reason);
 
     /* At the primary or a feeder: start comparing keys with `follower`. This
      * replaces any earlier comparison. Keys must be replaced one by one, never

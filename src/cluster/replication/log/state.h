@@ -80,6 +80,7 @@ struct set_owner {
 
     struct set_holding holding;
     uint64_t grant; /* the last request of this run that we have granted */
+    uint64_t answered_tenure; /* so that a refusal is explained only once */
 };
 
 /* A follower that lacks what had committed so many ticks ago is far behind. */
@@ -346,6 +347,10 @@ int set_peers_receive(struct rset *set, uint32_t from, struct bytes bytes,
 /* ---- election.c ---- */
 
 void set_election_advance(struct rset *set);
+/* At a primary or candidate. The arguments are those of the host's `explain`.
+ */
+void set_election_step_down(struct rset *set, uint32_t other,
+                            const char *reason);
 /* Return true if a reachable owner has a primary, or one can be elected. */
 bool set_election_is_possible(const struct rset *set);
 /* Return true if the primary takes no writes because it is about to step down.

@@ -27,7 +27,7 @@
 #include <stdio.h>
 
 /* Handshake versions. A node with link_keys or secrets offers the one with more
- * keys. Versions 1 to 3 belong to release 0.1, which cannot share a ring. */
+ * keys. */
 enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS = 5 };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
 _Static_assert((int)KEY_COUNT == SECRETS_COUNT,
@@ -472,16 +472,6 @@ on_proof(struct link *link, struct bytes payload, int64_t now_ms,
     link->state = LINK_OPEN;
 }
 
-/* Release 0.6 sends only when it started, by its host's clock. */
-static int64_t
-peer_uptime_ms(const struct link *link, const struct frame *frame,
-               int64_t wall_ms)
-{
-    if (frame->request_id != 0)
-        return (int64_t)min_u64(frame->request_id - 1, INT64_MAX / 4);
-    return wall_ms - (int64_t)min_u64(link->peer_life.began, INT64_MAX / 4);
-}
-
 void
 handshake_frame(struct link *link, const struct frame *frame, int64_t now_ms,
                 int64_t wall_ms)
@@ -501,41 +491,6 @@ handshake_frame(struct link *link, const struct frame *frame, int64_t now_ms,
         link->state = LINK_OPEN; /* step 4 */
     else
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
-    link->peer_started_ms = now_ms - peer_uptime_ms(link, frame, wall_ms);
-}
-
-/* ---- probes ---- */
-
-void
-handshake_write_probe(struct buf *out, const char *ring_name, int64_t wall_ms)
-{
-    static const struct node_id somebody = {{1}};
-    static const uint8_t nonce[LINK_NONCE_BYTES];
-    struct frame frame = {.type = FRAME_HELLO, .wall_ms = (uint64_t)wall_ms};
-    size_t place = frame_begin(out, &frame);
-
-    wire_put_u8(out, 1);
-    wire_put_u8(out, UINT8_MAX);
-    wire_put_bytes(out, bytes_str(ring_name));
-    wire_put_node_id(out, &somebody);
-    wire_put_node_id(out, &nobody);
-    put_nonce(out, nonce);
-    put_life(out, &(struct node_life){0});
-    frame_end(out, place);
-}
-
-enum handshake_answer
-handshake_read_probe(struct bytes answer)
-{
-    enum { CHALLENGE_MAX = 512 };
-    struct frame frame;
-    size_t used;
-    enum frame_result result = frame_read(answer, CHALLENGE_MAX, &frame, &used);
-
-    if (result == FRAME_MORE) return HANDSHAKE_INCOMPLETE;
-    return result == FRAME_WHOLE && frame.type == FRAME_CHALLENGE &&
-                   frame.payload.size > 0 &&
-                   (uint8_t)frame.payload.data[0] < VERSION_LOWEST
-               ? HANDSHAKE_UNORDERED
-               : HANDSHAKE_OTHER;
+    link->peer_started_ms =
+        now_ms + 1 - (int64_t)min_u64(frame->request_id, INT64_MAX / 4);
 }

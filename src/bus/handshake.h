@@ -1,6 +1,6 @@
 /*
  * handshake.h - the frames that lead a link from NEW to OPEN, or to REFUSED.
- * For link.c alone, except for the probe.
+ * For link.c alone.
  */
 #ifndef BUS_HANDSHAKE_H
 #define BUS_HANDSHAKE_H
@@ -19,16 +19,5 @@ void handshake_refuse(struct link *link, enum link_refusal refusal,
                       const char *reason, int64_t wall_ms);
 /* REFUSED came: breaks the link; the reason is the peer's. */
 void handshake_refused(struct link *link, struct bytes payload);
-
-enum handshake_answer {
-    HANDSHAKE_INCOMPLETE,
-    HANDSHAKE_UNORDERED, /* from a node of this ring that runs release 0.1 */
-    HANDSHAKE_OTHER,
-};
-
-/* A probe is a HELLO that offers every version. Its answer is not verified. */
-void handshake_write_probe(struct buf *out, const char *ring_name,
-                           int64_t wall_ms);
-enum handshake_answer handshake_read_probe(struct bytes answer);
 
 #endif

@@ -330,7 +330,7 @@ settings_strip_comment(struct bytes line, char *scratch)
         return line_before_comment(line, scratch, 2, true);
     if (!table_takes_words(kind)) return line;
     rest = line_before_comment(line, scratch, 1, false);
-    /* Release 0.6 started with only a comment here, so that is no error. */
+    /* A comment in place of these values is no error. */
     if ((kind == KIND_OTHER || id == SETTING_ADMIN_BIND) &&
         rest.size < line.size && rest.size == name_of(line).size)
         rest.size = 0;

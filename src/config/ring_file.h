@@ -6,7 +6,7 @@
  * contain is checked by system/os/net/authority.h.
  *
  * The serial orders a ring's files by the age of their secrets. It is a
- * comment, because release 0.9 refuses an unknown directive.
+ * comment.
  */
 #ifndef CONFIG_RING_FILE_H
 #define CONFIG_RING_FILE_H

@@ -254,8 +254,7 @@ ring_has_home(const struct ring *ring)
 bool
 ring_reports_full_log(const struct ring *ring)
 {
-    return ring->is_hindered &&
-           cmd_has_level(&ring->node->shared, FEATURE_LEVEL_11);
+    return ring->is_hindered;
 }
 
 bool

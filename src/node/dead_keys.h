@@ -12,8 +12,7 @@
 #include "node/services/service/service.h"
 
 /* On any worker. Return false if the frame is malformed. */
-bool dead_keys_frame(struct worker *worker, uint32_t from,
-                     struct bytes payload);
+bool dead_keys_frame(struct worker *worker, struct bytes payload);
 
 extern const struct service dead_keys_service;
 

@@ -268,10 +268,6 @@ idle_times_tick(struct worker *worker)
     if (times->started_ms == 0) times->started_ms = now_ms;
     if (map != NULL && ring_map_hash(map) != times->map_hash)
         follow_map(worker, map);
-    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_8)) {
-        times->flags = FLAG_COMPLETE;
-        return;
-    }
     times->flags = (now_ms < times->demand_until_ms ? FLAG_DEMAND : 0) |
                    (review_owners(worker) ? FLAG_COMPLETE : 0);
     if (write_to_peers(worker, times->flags & ~before) &&

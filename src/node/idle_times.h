@@ -2,7 +2,7 @@
  * idle_times.h - collect the other owners' reads when OBJECT IDLETIME needs
  * them.
  *
- * From feature level 8, a read only marks the key in its own node's copy. The
+ * A read only marks the key in its own node's copy. The
  * first IDLETIME waits at its client's node, which tells all others. Each node
  * then fetches the marks of the nodes that share slots with it. These also
  * report their further reads (replication/host/reads.h) while the questions go

@@ -44,10 +44,8 @@ void
 peer_memory_exchange(const struct cmd_env *env, const struct ring *ring,
                      struct sickness_report *own)
 {
-    struct container_figures figures;
+    struct container_figures figures = container_own_figures(env);
 
-    if (!cmd_has_level(env->shared, FEATURE_LEVEL_12)) return;
-    figures = container_own_figures(env);
     own->limit_bytes = figures.limit_bytes;
     own->room_bytes = figures.room_bytes;
     figures = least_of_owners(ring_members(ring));

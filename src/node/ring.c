@@ -38,9 +38,10 @@ void
 ring_leave(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    bool is_work = ring->letters != NULL || atomic_load(&ring->is_changed);
+    bool is_work;
 
-    feature_update(ring);
+    if (feature_update(ring)) atomic_store(&ring->is_changed, true);
+    is_work = ring->letters != NULL || atomic_load(&ring->is_changed);
     ring->running = NULL;
     ring->answering = NULL;
     lock_drop(&ring->lock);

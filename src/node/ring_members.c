@@ -36,8 +36,9 @@ ring_member_frame(struct worker *worker, struct bus_link *link,
         ring_view_map(ring->view) != NULL && !ring->view->is_alone;
 
     /* An empty one-node ring may still yield to an older ring that it meets. */
-    if ((has_others || frame->type == FRAME_CLAIM || link->number != 0) &&
-        !features_admit(worker, link))
+    if (!features_admit(worker, link,
+                        !has_others && frame->type != FRAME_CLAIM &&
+                            link->number == 0))
         return;
     if (link->peer != NULL) {
         if (frame->type == FRAME_GOSSIP || frame->type == FRAME_GOSSIP_ANSWER)

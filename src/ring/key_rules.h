@@ -7,9 +7,9 @@
  * one slot for all its keys, tagged or not.
  *
  * A learned pattern has exceptions: it does not match a prefix that has an
- * inactive entry. Below feature level 5, every pattern is manual.
+ * inactive entry.
  *
- * From level 6, a large rule ends in slices. A slice is a range of the slots
+ * A large rule ends in slices. A slice is a range of the slots
  * that its keys would have without it.
  */
 #ifndef RING_KEY_RULES_H
@@ -131,7 +131,7 @@ void key_rules_remove(struct key_rules *rules, uint32_t at);
 void key_rules_encode(const struct key_rules *rules, struct buf *out);
 /* `rules` must be zeroed. Marks the reader bad if the bytes are malformed. */
 void key_rules_decode(struct wire_reader *reader, struct key_rules *rules);
-/* The same for the spread and the anchors, which need level 6. */
+/* The same for the spread and the anchors. */
 void key_rules_encode_spread(const struct key_rules *rules, struct buf *out);
 void key_rules_decode_spread(struct wire_reader *reader,
                              struct key_rules *rules);

@@ -60,7 +60,7 @@ struct ring_replicas {
         uint64_t dc;
         uint32_t count;
     } dcs[RING_DCS_MAX];
-    bool is_auto; /* the planner chooses `count`; in a layout from level 7 */
+    bool is_auto; /* the planner chooses `count` */
 };
 
 /* N, summed over all data centres. */

@@ -55,8 +55,8 @@ quorum_plan_override(struct quorum_pair base, struct quorum_pair with)
  *
  * With a copy on every node there is no stand-in, so a quorum of all would stop
  * with one failure. A ring's or prefix's 3 is therefore a majority, unless its
- * other side is 1. A connection's 1 must then be a majority too. That holds at
- * any feature level, because another node may learn of the raise first.
+ * other side is 1. A connection's 1 must then be a majority too. That holds
+ * without three_is_majority too, because another node may have it already.
  */
 static inline struct quorum_pair
 quorum_plan_resolve(struct quorum_settings settings)

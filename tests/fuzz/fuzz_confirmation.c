@@ -14,7 +14,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct confirmation message;
 
     if (!confirmation_read(bytes_of(data, size), wall_ms, &message)) return 0;
-    ASSERT(message.confirmed_ms <= wall_ms && message.wanted_ms <= wall_ms);
+    ASSERT(message.wanted_ms <= wall_ms);
     ASSERT(message.deleted_ms <= message.wanted_ms);
     confirmation_write(&message, &once);
     ASSERT(once.used <= size);

@@ -160,7 +160,7 @@ start(uint32_t members, uint32_t spares, double demand)
                            .hook_error = "",
                            .view = {.nodes = world.nodes, .ring_name = "kula"}};
     world.view.config = (struct scale_config){.is_enabled = true,
-                                              .has_trials = true,
+
                                               .min_nodes = 3,
                                               .max_nodes = 16,
                                               .copies = 3,

@@ -5,8 +5,6 @@
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
 #include "node/services/settings/feature.h"
-#include "node/services/settings/quorums.h"
-#include "node/services/settings/state.h"
 #include "sim/check.h"
 #include "sim/inside.h"
 #include "sim/past.h"
@@ -28,8 +26,8 @@ ordered_level(const struct ordered_world *world, uint32_t node)
     return feature_level(sim_node(world->sim, node)->ring);
 }
 
-/* Only a node's first run founds a ring at the highest level. So deny that, and
- * publish the lines of an earlier release's founder. */
+/* Only a node's first run founds a ring at the highest level. If that is
+ * denied, the ring raises itself to the floor. */
 static void
 found_at_level(struct ordered_world *world, uint32_t started)
 {
@@ -38,10 +36,6 @@ found_at_level(struct ordered_world *world, uint32_t started)
     for (uint32_t i = 0; i < started; i++)
         sim_node(sim, i)->ring->is_first_run = false;
     (void)ordered_settle(world);
-    sim_finish_turns(sim, 0);
-    buf_must_printf(&ring_settings(sim_node(sim, 0)->ring)->agreed_text,
-                    "conditional-default %d safe\nfeature-level %u on\n",
-                    DEFAULTS_FOLLOW_N, world->level);
     (void)sim_run_for(sim, GOSSIP_MS);
     for (uint32_t i = 0; i < started; i++) {
         if (ordered_level(world, i) != world->level)

@@ -100,7 +100,7 @@ count_silent(const struct verdict_input *input)
     return count;
 }
 
-/* A node of release 0.7, or one that a loading node has not called, takes that
+/* A node that a loading node has not called takes that
  * node's closed bus port for a mistake. And if several nodes are not running,
  * the fix names them all in one line. */
 static bool

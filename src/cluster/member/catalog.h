@@ -10,7 +10,7 @@
  *
  * A deleted record with an empty name deletes all older records of its kind.
  *
- * Only the newest tombstones are kept. From feature level 12, CATALOG_TRIMMED
+ * Only the newest tombstones are kept. CATALOG_TRIMMED
  * has the version up to which they were dropped. Of two catalogs, the one with
  * the lower such version may have missed those deletions. So its users and
  * libraries up to the higher version count only if the other has them too. The

@@ -1,6 +1,6 @@
 /*
  * Where clients can reach each member. Entries are versioned and relayed like
- * the extras, in a section of their own that older releases skip. A ring that
+ * the extras, in a section of their own. A ring that
  * directs no clients sends nothing.
  */
 #include "cluster/member/inside.h"

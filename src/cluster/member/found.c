@@ -235,8 +235,7 @@ found_head(struct members *members, const struct node_id *from,
     seed->has_id = true;
     seed->id = *from;
     seed->was_fresh = head->flags & HEAD_FRESH;
-    /* A seed of release 0.4 does not say which bids it holds. It stands back
-     * only once it has had a question of this bid. */
+    /* A seed stands back only once it has had a question of this bid. */
     seed->has_granted =
         seed->was_fresh && frame->request_id >> 32 == members->founding.bid;
     seed->is_rival = false;
@@ -551,7 +550,7 @@ give_up_ring(struct members *members)
     memset(&members->founding, 0, sizeof(members->founding));
     members->founding.started_ms = members->now_ms;
     members->gave_up_ms = members->now_ms > 0 ? members->now_ms : 1;
-    members->settings_version = 0;
+    members->settings_version = members->heard_settings_version = 0;
     members->settings.used = 0;
     members->is_changed = true;
     members_judge(members);

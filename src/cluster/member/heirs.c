@@ -90,16 +90,12 @@ take_list(struct members *members, const struct node_id *from,
 
 void
 heirs_take(struct members *members, const struct node_id *from,
-           const struct head *head, struct wire_reader sections)
+           struct wire_reader sections)
 {
-    const struct member *row = rows_find(members, from);
     struct bytes body;
     uint8_t tag;
 
     if (!members->heirs.is_on) return;
-    /* Release 0.9 sends no list. */
-    if (row != NULL && head->number == row->number && !has_vote(members, row))
-        note(members, from, address_of(&row->facts), true);
     while (codec_next(&sections, &tag, &body)) {
         if (tag == SECTION_HEIRS) take_list(members, from, body);
     }

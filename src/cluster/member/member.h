@@ -75,14 +75,14 @@ struct member_facts {
 
 enum { MEMBER_GAUGES = 10 };
 
-/* Further addresses for cluster clients; all zero below feature level 7. */
+/* Further addresses for cluster clients. */
 struct member_cluster {
     char host[MEMBER_ADDRESS_MAX + 1]; /* "": that of its facts */
     uint16_t port;                     /* 0: its cluster_port */
     uint16_t replica_port;             /* 0: none */
 };
 
-/* Facts in a gossip section of their own, which older releases skip. */
+/* Facts in a gossip section of their own. */
 struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
     char zone[MEMBER_NAME_MAX + 1]; /* availability-zone, or "" */
@@ -353,6 +353,8 @@ void members_set_timeout(struct members *members, int64_t timeout_ms);
 WARN_UNUSED int members_publish_settings(struct members *members,
                                          uint64_t version, struct bytes bytes);
 uint64_t members_settings(const struct members *members, struct bytes *bytes);
+/* Return true if a peer has named newer settings that have not arrived yet. */
+bool members_awaits_settings(const struct members *members);
 
 bool members_self_is_removed(const struct members *members);
 

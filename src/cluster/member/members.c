@@ -431,6 +431,12 @@ members_settings(const struct members *members, struct bytes *bytes)
     return members->settings_version;
 }
 
+bool
+members_awaits_settings(const struct members *members)
+{
+    return members->heard_settings_version > members->settings_version;
+}
+
 void
 members_wrote(struct members *members)
 {

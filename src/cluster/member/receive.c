@@ -257,7 +257,7 @@ receive_frame(struct members *members, const struct node_id *from,
         members->stats.bad_frames++;
         return;
     }
-    heirs_take(members, from, &head, reader);
+    heirs_take(members, from, reader);
     if (head.flags & HEAD_FRESH) {
         take_fresh(members, from, frame, &head, reader);
         return;
@@ -284,6 +284,8 @@ receive_frame(struct members *members, const struct node_id *from,
         found_foreign(members, from, frame, &head);
         return;
     }
+    members->heard_settings_version =
+        max_u64(members->heard_settings_version, head.settings_version);
     if (!layout_gossip_receive(members, from, &head, reader)) return;
     CHECK_RULES(members_check_payload(members, &head));
     /* all of it, and nothing else, is about the ring we are in now */

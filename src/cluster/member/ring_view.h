@@ -55,7 +55,7 @@ struct ring_view {
     _Atomic bool is_outnumbered; /* it reached fewer at the last tick */
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
-    /* read-lease-ms, or 0 below level 6 or if read-quorum is set above 1 */
+    /* read-lease-ms, or 0 if read-quorum is set above 1 */
     _Atomic uint32_t lease_ms;
     _Atomic bool is_strict;           /* quorum-mode strict */
     _Atomic uint8_t scope;            /* enum quorum_scope */

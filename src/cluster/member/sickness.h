@@ -34,8 +34,8 @@ struct sickness_report {
     uint32_t paused_percent;
     uint32_t quota_cores; /* rounded up; 0: no quota */
     uint32_t trip_ms;     /* a slow round trip on its best link; 0: unknown */
-    uint64_t capacity_bytes; /* of its commit log; 0 from release 0.7 */
-    /* See node/peer_memory.h; 0: unknown, as below level 12. */
+    uint64_t capacity_bytes; /* of its commit log */
+    /* See node/peer_memory.h; 0: unknown. */
     uint64_t limit_bytes, room_bytes;
     /* Its followers that are far behind the others; 0: none. */
     uint16_t laggards[SICKNESS_LAGGARDS];

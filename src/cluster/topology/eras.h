@@ -8,7 +8,7 @@
 #include "cluster/member/layout.h"
 
 struct eras_input {
-    bool is_allowed; /* level 12, and no scaling task waits for a removed row */
+    bool is_allowed;    /* no scaling task waits for a removed row */
     int64_t stamp_ms;   /* the present, in the time of stamps */
     int64_t horizon_ms; /* no member holds a provisional write from before it */
 };

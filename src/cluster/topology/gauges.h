@@ -7,15 +7,14 @@
 #include "cluster/topology/scale_policy/scale_policy.h"
 
 /* The scaling signals come first. DATA, FREE and PAYLOAD are in bytes.
- * PAYLOAD is DATA without the index. Release 0.2 sends a TRAFFIC of 0, and
- * relays that of others. */
+ * PAYLOAD is DATA without the index. */
 enum {
     GAUGE_DATA = SCALE_SIGNALS,
     GAUGE_FREE,
     GAUGE_FLAGS,
     GAUGE_PAYLOAD,
     GAUGE_TRAFFIC,
-    /* Release 0.4 skips these two. The memory that all its data needs: */
+    /* The memory that all its data needs: */
     GAUGE_HELD,
     GAUGE_ROOM, /* what maxmemory leaves for that; 0: there is no limit */
 };
@@ -28,12 +27,12 @@ enum {
     FLAG_OVERFULL = 32,       /* store_is_overfull() */
     FLAG_HAS_EVICTED = 64,    /* lately: load_meter.c */
     FLAG_WANTS_ONE_LOG = 128, /* its settings make a divided ring slow */
-    FLAG_LOG_REFUSES = 256,   /* writes; from level 11 */
+    FLAG_LOG_REFUSES = 256,   /* writes */
     FLAG_HOLDS_LIMIT = 512,   /* its files' limit is held back: low_limit.h */
 };
 
 /* Bits 10 to 15 of the flags hold the weight that the node would derive now, in
- * quarters (weights.h). They are 0 with ring-weight, and in release 0.9. */
+ * quarters (weights.h). They are 0 with ring-weight. */
 static inline uint64_t
 gauges_pack_size(double weight)
 {
@@ -46,7 +45,7 @@ gauges_unpack_size(const uint64_t *gauges)
     return (double)(gauges[GAUGE_FLAGS] >> 10 & 63) / 4;
 }
 
-/* A node's limits in MiB, above those. Release 0.5 sends zeros. */
+/* A node's limits in MiB, above those. */
 struct gauge_limits {
     uint32_t memory; /* GAUGE_UNLIMITED without maxmemory */
     uint32_t disk;   /* 0 without a disk tier */

@@ -4,11 +4,10 @@
  *     u8 11 ASK | u64 round | [u8 2 GATHER] or [u8 3 SHARE | summary]
  *     u8 12 READY | u64 round | varint keys | varint bytes |
  *           varint the largest key's bytes | u8 1 has strays + 2 has anchor |
- *           [the largest key's anchor (ring/key_rules.c)] | [report]
+ *           the largest key's anchor (ring/key_rules.c) | [report]
  *     u8 13 CHANGE | a rule_change (ring/placement.h), for the leader
  *
- * The parts in brackets need level 6. store/watch.c encodes reports and
- * summaries.
+ * store/watch.c encodes reports and summaries.
  */
 #include "cluster/topology/mover.h"
 
@@ -39,8 +38,6 @@ enum { READY_STRAYS = 1, READY_ANCHOR = 2 };
 static const uint8_t PENDING_STEPS[] = {MOVER_ROUND, MOVER_PROPOSE};
 static const uint8_t HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY, MOVER_GATHER,
                                         MOVER_SHARE, MOVER_PROPOSE};
-static const uint8_t LEVEL_5_HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY,
-                                                MOVER_ROUND, MOVER_PROPOSE};
 /* The first drop needs no absent member. The second follows any late copy. */
 static const uint8_t CLEANING_STEPS[] = {MOVER_DROP, MOVER_ROUND, MOVER_DROP,
                                          MOVER_ROUND, MOVER_PROPOSE};
@@ -136,9 +133,8 @@ send_ready(struct mover *mover)
     wire_put_varint(&out, mover->probe.census.bytes);
     wire_put_varint(&out, mover->probe.census.largest);
     wire_put_u8(&out, (mover->probe.census.has_strays ? READY_STRAYS : 0) |
-                          (mover->input.has_level_6 ? READY_ANCHOR : 0));
-    if (mover->input.has_level_6)
-        key_anchor_encode(mover->probe.census.largest_key, &out);
+                          READY_ANCHOR);
+    key_anchor_encode(mover->probe.census.largest_key, &out);
     if (mover->probe.gathers) watch_write_report(mover->store, &out);
     if (mover->probe.asker == members_self_number(mover->members)) {
         struct wire_reader reader = wire_reader(buf_rest(&out, 1));
@@ -265,8 +261,7 @@ begin_phase(struct mover *mover)
                               : CLEANING_STEPS);
     } else if (is_driver) {
         mover->driver_epoch = 0; /* it copies at most once */
-        begin_step(mover, mover->input.has_level_6 ? HOLDING_STEPS
-                                                   : LEVEL_5_HOLDING_STEPS);
+        begin_step(mover, HOLDING_STEPS);
     } else {
         give_up(mover, "the ring's leader or members changed meanwhile");
     }
@@ -419,8 +414,7 @@ is_divided(const struct mover *mover, const struct layout *layout)
     if (census->largest > limits->manual_key_bytes &&
         census->largest_key.hash != 0)
         load.immovable = &census->largest_key;
-    return mover->input.has_level_6 &&
-           rule_slices_divide(layout->placement, load,
+    return rule_slices_divide(layout->placement, load,
                               min_u64(SLICE_KEYS, limits->keys / SLICES_LEAST));
 }
 
@@ -471,8 +465,7 @@ next_phase(struct mover *mover)
         leave_pending(mover, next);
     } else if (placement->phase == PLACEMENT_HOLDING) {
         ASSERT(placement->driver == mover->driver &&
-               (mover->lead.step == LAST_STEP(HOLDING_STEPS) ||
-                mover->lead.step == LAST_STEP(LEVEL_5_HOLDING_STEPS)));
+               mover->lead.step == LAST_STEP(HOLDING_STEPS));
         placement->slices += placement_is_slice(placement);
         placement->rules = placement->next;
         placement->switches++;

@@ -19,7 +19,7 @@
  * that are not in their key's slot. Any leader resumes it, and the next change
  *     begins only after it.
  *
- * At level 6, the round after the copy gathers what WATCH needs of each member,
+ * The round after the copy gathers what WATCH needs of each member,
  * and a third one shares it (store/watch.h). A large rule ends in several
  * changes (rule_slices.h).
  *
@@ -63,7 +63,6 @@ struct mover_input {
     uint32_t leader;
     uint32_t unreachable; /* a member, or RING_NOBODY */
     bool is_busy;         /* the owners are changing */
-    bool has_level_6;
 };
 
 enum mover_outcome {

@@ -314,8 +314,8 @@ put_warnings(struct reply *reply, const struct ring *ring,
     }
     if (to.is_auto && !from.is_auto && w > 2) {
         reply_bulkf(reply,
-                    "write-quorum %u will mean all copies of three, and from "
-                    "feature level 8 a majority of more",
+                    "write-quorum %u will mean all copies of three, and "
+                    "a majority of more",
                     w);
         count++;
     }

@@ -6,6 +6,7 @@
 #include "node/services/service/api.h"
 #include "node/services/settings/access.h"
 #include "node/services/settings/feature.h"
+#include "node/services/settings/floor.h"
 
 void
 features_send(struct worker *worker, struct bus_link *link)
@@ -16,7 +17,6 @@ features_send(struct worker *worker, struct bus_link *link)
     wire_put_u8(&payload, FEATURE_LEVEL_MAX);
     access_put_announcement(worker_node(worker), &link->link, &payload);
     frame.payload = buf_bytes(&payload);
-    if (link->peer_level == 0) link->peer_level = FEATURE_LEVEL_ORDERED;
     bus_write(worker, link, &frame, false);
     buf_deinit(&payload);
 }
@@ -36,9 +36,15 @@ features_take(struct worker *worker, struct bus_link *link,
 }
 
 bool
-features_admit(struct worker *worker, struct bus_link *link)
+features_admit(struct worker *worker, struct bus_link *link, bool may_yield)
 {
-    if (link->peer_level >= feature_level(worker_ring(worker))) return true;
+    struct ring *ring = worker_ring(worker);
+
+    if (link->peer_level < FEATURE_LEVEL_FLOOR)
+        floor_note_old_peer(ring, link->address);
+    if (floor_old_peer(ring) == NULL &&
+        (may_yield || link->peer_level >= feature_level(ring)))
+        return true;
     link_refuse(&link->link, LINK_REFUSED_VERSION,
                 "the ring's feature level needs a newer kula-server",
                 worker_env(worker)->wall_ms);

@@ -13,8 +13,10 @@ struct bus_link;
 void features_send(struct worker *worker, struct bus_link *link);
 void features_take(struct worker *worker, struct bus_link *link,
                    const struct frame *frame);
-/* Return false, and refuse the link, if its peer is too old for the ring. */
-bool features_admit(struct worker *worker, struct bus_link *link);
+/* Return false, and refuse the link, if its peer is too old for the ring.
+ * Any peer will do if this node `may_yield` to that peer's ring. */
+bool features_admit(struct worker *worker, struct bus_link *link,
+                    bool may_yield);
 
 extern const struct service features_service;
 

@@ -4,7 +4,7 @@
  * mistake.
  *
  * The payload of FRAME_LOADING is a varint: the part that has been read, in
- * thousandths. Further bytes are ignored. Release 0.7 skips the frame.
+ * thousandths. Further bytes are ignored.
  */
 #ifndef NODE_LINKS_LOADING_H
 #define NODE_LINKS_LOADING_H

@@ -202,8 +202,6 @@ why_all_vote(const struct ring *ring, const struct ring_replicas *replicas)
     uint32_t at_home = 0;
 
     mem_free(name);
-    if (!cmd_has_level(ring_shared(ring), FEATURE_LEVEL_11))
-        return "It needs feature level 11; run 'kula-ctl upgrade finalize'";
     if (!ring_has_home(ring)) return "It needs a home-datacenter";
     if (replicas->dc_count == 0) return "It needs replicas by data centre";
     for (uint32_t i = 0; i < replicas->dc_count; i++) {

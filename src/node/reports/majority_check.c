@@ -30,15 +30,9 @@ majority_check(struct worker *worker, const struct diagnosis_sink *sink)
     int64_t value = settings_int(shared->settings, SETTING_SLOPPY_QUORUM);
 
     if (ring == NULL || shared->is_loading) return;
-    if (!cmd_has_level(shared, FEATURE_LEVEL_12)) {
-        if (value == SLOPPY_MAJORITY)
-            finding_report(sink, FINDING_SLOPPY_QUORUM_UNUSED,
-                           "kula-ctl upgrade finalize",
-                           "sloppy-quorum majority acts as 0 until the ring "
-                           "has feature level 12:");
-    } else if (value == 0 &&
-               !settings_is_set(shared->settings, SETTING_SLOPPY_QUORUM) &&
-               can_zone_be_stale(ring)) {
+    if (value == 0 &&
+        !settings_is_set(shared->settings, SETTING_SLOPPY_QUORUM) &&
+        can_zone_be_stale(ring)) {
         finding_report(
             sink, FINDING_ZONE_CAN_BE_STALE,
             "kula-ctl config set sloppy-quorum majority",

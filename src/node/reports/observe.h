@@ -36,7 +36,6 @@ enum observe_report {
     REPORT_PREFIX_MEMORY = 1 << 16,
     REPORT_MEMBERS = 1 << 17,
     REPORT_COLOCATION = 1 << 18,
-    REPORT_FINDINGS = 1 << 19, /* of KULA.STATUS; release 0.5 asks for it */
     /* KULA.STATUS without the peers that are up and reachable. */
     REPORT_BRIEF_STATUS = 1 << 20,
 };

@@ -88,14 +88,6 @@ observe_run_reports(struct worker *worker, struct client *client,
             reply.out.used = start;
         }
     }
-    /* No command has these alone. Its route also asks for KULA.STATUS, and so
-     * checks that permission. */
-    if ((wanted & REPORT_FINDINGS) && !is_denial(error)) {
-        reply_bulk_str(&reply, "findings");
-        findings_reply(worker_node(worker),
-                       refusal_find(worker_env(worker)).code, &reply);
-        count++;
-    }
     if (is_denial(error)) {
         buf_must_add(out, error.data + 1, error.size - 3);
         count = -1;

@@ -459,8 +459,7 @@ begin(struct worker *worker, enum log_state state)
     upkeep->state = state;
     upkeep->next_ms = worker->env->now_ms;
     upkeep->clean = (struct compaction){
-        .is_surveying = upkeep->evicts_disk_values && worker->bus != NULL &&
-                        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6)};
+        .is_surveying = upkeep->evicts_disk_values && worker->bus != NULL};
     upkeep->rewrite = (struct log_rewrite){0};
 }
 
@@ -630,8 +629,7 @@ static bool
 outruns_compaction(const struct worker *worker, struct log *log)
 {
     if (LIKELY(!worker->node->log_upkeep.is_short && !log_is_behind(log)) ||
-        log_error(log) != 0 || worker->node->log_upkeep.is_crowded ||
-        !cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
+        log_error(log) != 0 || worker->node->log_upkeep.is_crowded)
         return false;
     return log_awaits_compaction(log) ||
            (worker->node->log_upkeep.is_short && log_has_missed(log));

@@ -1,12 +1,10 @@
 /*
  * Members gossip their capacities, not how full they are. Those figures stay
  * right under a bulk load, although they are seconds old. An absent member
- * counts as it last reported. Release 0.7 reports no capacity, and counts as
- * full.
+ * counts as it last reported.
  */
 #include "node/storage/peer_disks.h"
 
-#include "base/feature_level.h"
 #include "cluster/member/condition.h"
 #include "cluster/member/layout.h"
 #include "node/services/service/api.h"
@@ -75,8 +73,7 @@ peer_disks_capacity(struct ring *ring)
     const struct layout *layout;
     uint64_t bytes = 0;
 
-    if (ring == NULL || !cmd_has_level(ring_shared(ring), FEATURE_LEVEL_5))
-        return 0;
+    if (ring == NULL) return 0;
     lock_take(ring_lock(ring));
     layout = members_layout(ring_members(ring));
     if (layout != NULL && layout->sets != NULL)

@@ -1,6 +1,5 @@
 #include "node/time/time_host.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "bus/busy.h"
 #include "cluster/replication/host/sets.h"
@@ -275,7 +274,6 @@ time_host_update(struct worker *worker)
 
 /* ---- Sampling ---- */
 
-/* An earlier release skips the question, but its PONG has its host's time. */
 void
 time_host_ask(struct worker *worker, struct bus_link *link)
 {
@@ -291,8 +289,6 @@ time_host_ask(struct worker *worker, struct bus_link *link)
     probe->is_waiting = true;
     probe->asked_ms = env->now_ms;
     bus_write(worker, link, &(struct frame){.type = FRAME_CLOCK}, false);
-    if (link->peer_level < FEATURE_LEVEL_8)
-        (void)link_confirm(&link->link, env->now_ms, env->now_ms, env->wall_ms);
 }
 
 static void
@@ -386,16 +382,4 @@ time_host_frame(struct worker *worker, struct bus_link *link,
         link_break(&link->link, "malformed CLOCK frame");
     else if (link->clock.is_waiting)
         take_report(worker, link, &report);
-}
-
-void
-time_host_note_pong(struct worker *worker, struct bus_link *link)
-{
-    int64_t ms = link->link.peer_wall_ms;
-
-    if (link->clock.is_waiting && link->peer_level < FEATURE_LEVEL_8 &&
-        link->link.ponged_id >= (uint64_t)link->clock.asked_ms &&
-        ms <= CLOCK_FRAME_MAX_MS)
-        take_report(worker, link,
-                    &(struct clock_report){.host_ms = ms, .ring_ms = ms});
 }

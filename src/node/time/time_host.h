@@ -21,11 +21,10 @@ struct clock_probe {
 /* Call it at the start, in each tick, and in each turn until the time is ready.
  */
 void time_host_update(struct worker *worker);
-/* Any worker: a link has opened, has brought FRAME_CLOCK, or a PONG. */
+/* Any worker: a link has opened, or has brought FRAME_CLOCK. */
 void time_host_ask(struct worker *worker, struct bus_link *link);
 void time_host_frame(struct worker *worker, struct bus_link *link,
                      const struct frame *frame);
-void time_host_note_pong(struct worker *worker, struct bus_link *link);
 /* Return true if the node may take a map. If not, ring->is_changed follows. */
 bool time_host_allows_map(struct worker *worker, bool is_cut_off);
 /* A ring of one joins another ring, whose time it does not know. */

@@ -19,7 +19,7 @@ enum part_step {
     PART_SETTINGS = 1, /* they are directives: list their values */
     PART_WRITERS = 2,  /* count the paused clients with a write under way */
     PART_MONITOR = 3,  /* send MONITOR's lines to the asking node for a while */
-    PART_CONFIG = 4,   /* level 9: CONFIG SET, then its version as a u64 */
+    PART_CONFIG = 4,   /* CONFIG SET, then its version as a u64 */
 };
 
 enum { PART_HEAD_BYTES = 10 };

@@ -11,7 +11,6 @@
  */
 #include "node/view/relay.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "node/admin/clients.h"
 #include "node/links/bus.h"
@@ -42,7 +41,6 @@ struct relay {
     const struct cmd_spec *spec;
     uint64_t client_id;
     bool is_change;
-    bool is_versioned; /* config_order.h */
     enum round round;
     int64_t deadline_ms;
     int64_t late_ms; /* from then on, a pause must be renewed; 0: never */
@@ -103,7 +101,8 @@ awaits(void *self, uint16_t node)
 
     if (node == mail_own_node(relay->worker))
         return relay->spec->view == CMD_VIEW_CLIENTS ||
-               (relay->is_versioned && relay->round == ROUND_RUN) ||
+               (relay->spec->view == CMD_VIEW_SETTINGS &&
+                relay->round == ROUND_RUN) ||
                (relay->spec->view == CMD_VIEW_PAUSE &&
                 relay->round == ROUND_CONFIRM);
     if (!clients_may_be_at(&relay->clients.query, node)) return false;
@@ -326,7 +325,7 @@ advance(struct relay *relay)
         if (relay->own.used > 0) answer_here(relay, &relay->own, &relay->parts);
         if (is_error(buf_bytes(&relay->parts))) return false;
         if (relay->plan.run.used > 0) {
-            if (relay->is_versioned)
+            if (relay->spec->view == CMD_VIEW_SETTINGS)
                 config_order_stamp(relay->worker, &relay->plan.run);
             begin_round(relay, ROUND_RUN, &relay->plan.run);
             return true;
@@ -410,8 +409,6 @@ make_plan(struct relay *relay, struct cmd_call *call)
         return true;
     }
     put_command(&relay->own, call);
-    relay->is_versioned = view == CMD_VIEW_SETTINGS &&
-                          cmd_has_level(call->env->shared, FEATURE_LEVEL_9);
     if (view == CMD_VIEW_SETTINGS) return config_plan_make(call, &relay->plan);
     put_command(&relay->plan.run, call);
     if (view == CMD_VIEW_PAUSE) {
@@ -433,7 +430,7 @@ start(struct relay *relay, struct cmd_call *call)
         if (!relay->is_change || plan->run.used == 0 ||
             is_error(buf_rest(&call->reply->out, at)))
             return false;
-        if (relay->is_versioned) {
+        if (relay->spec->view == CMD_VIEW_SETTINGS) {
             relay->client_id = 0; /* nobody waits */
             config_order_stamp(relay->worker, &relay->plan.run);
             begin_round(relay, ROUND_RUN, &plan->run);

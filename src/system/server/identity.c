@@ -2,8 +2,8 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/hash.h"
-#include "node/services/settings/feature.h"
 #include "system/os/disk/small_file.h"
 #include "system/os/process/process.h"
 
@@ -44,9 +44,8 @@ encode(const struct identity *identity, struct buf *out)
 {
     buf_must_printf(out, "# made by Kula at the first start here; "
                          "do not edit or copy\n");
-    if (identity->version > FEATURE_LEVEL_RELEASE_1)
-        buf_must_printf(out, "# a release that is too old reports this file as "
-                             "damaged; upgrade it\n");
+    buf_must_printf(out, "# a release that is too old reports this file as "
+                         "damaged; upgrade it\n");
     buf_must_printf(out, "version %" PRIu32 "\n", identity->version);
     add_hex(out, "node-id", identity->node_id, IDENTITY_ID_BYTES);
     add_hex(out, "hash-seed", identity->hash_seed, IDENTITY_SEED_BYTES);
@@ -158,7 +157,7 @@ make(struct identity *identity, int dir_fd, const char *dir, char why[256])
     process_random(identity->node_id, IDENTITY_ID_BYTES);
     process_random(identity->hash_seed, IDENTITY_SEED_BYTES);
     identity->node_number = 1;
-    identity->version = FEATURE_LEVEL_RELEASE_1;
+    identity->version = FEATURE_LEVEL_FLOOR; /* until it knows its ring */
     identity->is_new = true;
     if (access(dir, W_OK) != 0) return ERR_OK;
     err = save(identity, dir_fd, why);
@@ -189,17 +188,6 @@ identity_load(struct identity *identity, const char *dir, char why[256])
         err = fail(why, "open", ERR_SYSTEM);
     }
     return err;
-}
-
-bool
-identity_peek(struct identity *identity)
-{
-    int fd = open(FILE_NAME, O_RDONLY | O_CLOEXEC);
-    char why[256];
-    bool is_valid = fd >= 0 && read_file(identity, fd, why) == ERR_OK;
-
-    if (fd >= 0) (void)close(fd);
-    return is_valid;
 }
 
 int

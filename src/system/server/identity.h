@@ -6,7 +6,7 @@
  * to them. A text file:
  *
  *     # made by Kula at the first start here; do not edit or copy
- *     version 1
+ *     version 13
  *     node-id <32 hex digits>
  *     hash-seed <64 hex digits>
  *     node-number 1
@@ -44,10 +44,6 @@ struct identity {
  */
 WARN_UNUSED int identity_load(struct identity *identity, const char *dir,
                               char why[256]);
-
-/* Read the current directory's file without locking or creating anything.
- * Return false if there is no valid one. */
-bool identity_peek(struct identity *identity);
 
 /* Rewrite the file durably if its version differs. */
 WARN_UNUSED int identity_set_version(struct identity *identity,

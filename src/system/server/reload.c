@@ -210,8 +210,7 @@ apply_all(struct reload *reload, const struct settings *settings,
     bool is_ok = ring_serial_admits(&reload->serial, settings, problems) &&
                  acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
-                 (cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ||
-                  user_file_fits_level_4(&users, problems)) &&
+
                  has_valid_quorum(settings, problems) &&
                  read_secret(reload, settings, &secret, problems) &&
                  edits_apply_tls(edits, problems);

@@ -104,8 +104,7 @@ warn_about_file(const char *path, struct bytes secret)
     } else if (!bytes_equal(normal, secret)) {
         log_line(LOG_LEVEL_NOTICE,
                  "ring-secret-file '%s' has a byte order mark, blanks or CR "
-                 "line endings. They are ignored, but nodes of older releases "
-                 "need an identical file",
+                 "line endings. They are ignored",
                  path);
     }
 }

@@ -3,7 +3,7 @@
  *
  *   1. directory, log          problems go to standard error until here
  *   2. background, limits
- *   3. loops, identity         a running ring of release 0.1 ends it here
+ *   3. loops, identity
  *   4. listeners, bus          a taken port ends it here
  *   5. node, pid file, workers, data, "Ready", supervisor
  *   6. serve; then all of it backwards
@@ -47,7 +47,7 @@
 #include "system/server/start_timer.h"
 #include "system/server/tls_setup.h"
 #include "system/server/trainer.h"
-#include "system/server/upgrade.h"
+#include "system/server/upgrade/upgrade.h"
 #include "system/server/wall_time.h"
 
 #include <errno.h>
@@ -207,9 +207,6 @@ load_users(struct server *server)
     cmd_table_init();
     count = acl_file_load(server->settings, server->settings, AT_FDCWD,
                           &server->users, &problems);
-    if (server->identity.version < FEATURE_LEVEL_5 &&
-        access(ring_setup_file_name(NODE_FILE_MEMBERS), F_OK) == 0)
-        count += !user_file_fits_level_4(&server->users, &problems);
     if (count > 0)
         log_line(LOG_LEVEL_WARNING, "cannot start: %.*s",
                  (int)problems.used - 1, problems.data);
@@ -225,7 +222,7 @@ is_founded_with_search(struct identity *identity)
     char why[256];
 
     if (!identity->is_new) return identity->version >= FEATURE_LEVEL_12;
-    if (identity_set_version(identity, FEATURE_LEVEL_12, why) != ERR_OK)
+    if (identity_set_version(identity, FEATURE_LEVEL_MAX, why) != ERR_OK)
         log_line(LOG_LEVEL_WARNING, "%s", why);
     return true;
 }
@@ -434,8 +431,6 @@ start_and_serve(struct server *server)
     prepare_limits(server->settings);
     clock_calibrate_ticks();
     err = make_loops(server);
-    if (err == ERR_OK)
-        err = upgrade_check(&server->upgrade, server->settings, server->loops);
     if (err == ERR_OK)
         err = rdb_load_prepare(&server->log.rdb, server->settings);
     if (err == ERR_OK) err = load_identity(server);

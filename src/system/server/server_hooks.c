@@ -146,7 +146,9 @@ server_hooks_tick(void *self)
     if (server->is_serving)
         memory_watch_refill(&server->memory_watch, server->node);
     saver_tick(&server->saver);
-    if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
+    if (server->is_serving && !server->has_failed &&
+        !upgrade_tick(&server->upgrade, server->node))
+        server_hooks_fail(server);
     if (scaler_needs_cores(server->node))
         scaler_set_cores(server->node,
                          usable_cores_get(&server->cores, server->loops,

@@ -17,7 +17,7 @@
 #include "system/server/ring_watch.h"
 #include "system/server/saver.h"
 #include "system/server/tls_setup.h"
-#include "system/server/upgrade.h"
+#include "system/server/upgrade/upgrade.h"
 #include "system/server/usable_cores.h"
 
 #include <limits.h>

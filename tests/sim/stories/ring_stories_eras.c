@@ -4,7 +4,6 @@
  */
 #include "sim/stories/story.h"
 
-#include "base/feature_level.h"
 #include "cluster/member/inside.h"
 #include "node/inside.h"
 #include "sim/inside.h"
@@ -123,13 +122,6 @@ add_departures(struct sim *sim, uint32_t count)
     }
 }
 
-static void
-set_level(struct sim *sim, uint32_t level)
-{
-    for (uint32_t i = 0; i < 3; i++)
-        node_shared(sim_node(sim, i))->feature_level = level;
-}
-
 static enum member_health
 health_of(struct sim *sim, uint32_t seen_from, uint32_t number)
 {
@@ -165,7 +157,6 @@ CASE(eras, departed_members_do_not_slow_the_news_of_a_death)
     struct sim *sim = ring_of_three(false, 2);
     uint32_t number = number_of(sim, 2);
 
-    set_level(sim, FEATURE_LEVEL_11);
     add_departures(sim, 3000);
     (void)sim_run_for(sim, 1000);
     sim_crash(sim, 2, true);
@@ -175,7 +166,7 @@ CASE(eras, departed_members_do_not_slow_the_news_of_a_death)
     sim_free(sim);
 }
 
-CASE(eras, numbers_are_freed_beyond_the_limit_and_at_level_12_only)
+CASE(eras, numbers_are_freed_only_beyond_the_limit)
 {
     struct sim *sim = ring_of_three(false, 3);
 
@@ -185,11 +176,7 @@ CASE(eras, numbers_are_freed_beyond_the_limit_and_at_level_12_only)
     sim_free(sim);
     sim = ring_of_three(false, 3);
     (void)sim_run_for(sim, 5000);
-    set_level(sim, FEATURE_LEVEL_11);
     add_departures(sim, MEMBER_REMOVED_MAX + 1);
-    (void)sim_run_for(sim, LONG_MS / 2);
-    cr_assert(eq(u32, era_of(sim, 0), 0));
-    set_level(sim, FEATURE_LEVEL_12);
     await_era(sim, 3, 1);
     cr_assert(eq(u32, members_count(sim_members(sim, 1)), 3));
     sim_free(sim);

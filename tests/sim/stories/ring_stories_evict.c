@@ -236,22 +236,17 @@ CASE(ring_evict, recent_keys_survive_a_failover)
 }
 
 /* Only a key that fills a miss counts as fresh. */
-CASE(ring_evict, followers_report_misses_from_level_6)
+CASE(ring_evict, followers_report_misses)
 {
-    for (uint32_t level = FEATURE_LEVEL_5; level <= FEATURE_LEVEL_6; level++) {
-        struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
-        uint32_t primary = primary_of(cache.sim, 0, 3, "k");
-        uint32_t follower = (primary + 1) % 3;
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t primary = primary_of(cache.sim, 0, 3, "k");
+    uint32_t follower = (primary + 1) % 3;
 
-        node_shared(sim_node(cache.sim, follower))->feature_level = level;
-        SAYS(cache.sim, follower, "GET k", "$-1\r\n");
-        SAYS(cache.sim, follower, "MSET k v {k}other v", "+OK\r\n");
-        (void)sim_run_for(cache.sim, 100);
-        cr_expect(sim_store(cache.sim, primary)->evictor.fresh_count ==
-                      (level == FEATURE_LEVEL_6),
-                  "level %u", level);
-        sim_free(cache.sim);
-    }
+    SAYS(cache.sim, follower, "GET k", "$-1\r\n");
+    SAYS(cache.sim, follower, "MSET k v {k}other v", "+OK\r\n");
+    (void)sim_run_for(cache.sim, 100);
+    cr_expect(sim_store(cache.sim, primary)->evictor.fresh_count == 1);
+    sim_free(cache.sim);
 }
 
 /* While owners change, a primary may be asked for more than it leads. */

@@ -290,15 +290,3 @@ CASE(last_node, a_delete_outlasts_pressure_on_tombstones)
     SAYS(sim, 1, "GET gone", NIL);
     sim_free(sim);
 }
-
-CASE(last_node, waits_for_the_feature_level)
-{
-    struct sim *sim = lenient_ring(3, 3, NULL);
-
-    cut_off(sim, 0, 3);
-    sim_node(sim, 0)->shared.feature_level = FEATURE_LEVEL_7;
-    (void)sim_run_for(sim, 500);
-    REFUSES(sim, 0, "SET new 1", "-NOQUORUM");
-    REFUSES(sim, 0, "CONFIG SET sloppy-quorum 1", "-ERR");
-    sim_free(sim);
-}

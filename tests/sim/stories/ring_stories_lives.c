@@ -265,7 +265,7 @@ CASE(ring_lives, a_new_node_compresses_in_its_first_tick)
     buf_must_add(&lines, "", 1);
     store_compress_cold(sim_store(sim, 0), true);
     /* The first tick ends by raising the level. */
-    while (!cmd_has_level(node_shared(sim_node(sim, 0)), FEATURE_LEVEL_8))
+    while (!cmd_has_level(node_shared(sim_node(sim, 0)), FEATURE_LEVEL_MAX))
         (void)sim_run_for(sim, 1);
     sim_say(sim, 0, 0, (const char *)lines.data);
     cr_assert(strstr(sim_hear(sim, 0, 0, COUNT), "OOM") == NULL);

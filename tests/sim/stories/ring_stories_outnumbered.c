@@ -216,23 +216,6 @@ CASE(outnumbered, reads_keep_their_leases)
     sim_free(sim);
 }
 
-CASE(outnumbered, acts_as_0_below_the_feature_level)
-{
-    struct sim *sim = ring_in(6, 3, 0);
-
-    for (uint32_t i = 0; i < 6; i++)
-        sim_node(sim, i)->shared.feature_level = FEATURE_LEVEL_11;
-    cut_off(sim, ZONE, 6);
-    has_keys(sim, 0, KEYS, "old");
-    REFUSES(sim, 0, "CONFIG SET sloppy-quorum MAJORITY", "-ERR");
-    REFUSES(sim, 0, "KULA.CONFIG SET sloppy-quorum majority", "-ERR");
-    for (uint32_t i = 0; i < 6; i++)
-        sim_node(sim, i)->shared.feature_level = FEATURE_LEVEL_12;
-    (void)sim_run_for(sim, 500);
-    serves_nothing(sim, 0);
-    sim_free(sim);
-}
-
 static void
 note_offer(void *self, const struct finding *finding)
 {

@@ -446,30 +446,6 @@ CASE(ring_outages, a_standin_relays_an_isolated_mset)
     sim_free(sim);
 }
 
-/* A stand-in executes the write, and then an owner returns and acts. */
-CASE(ring_outages, no_slot_is_marked_before_level_7)
-{
-    struct scene scene = scene_of(&SLOPPY, 814);
-    struct sim *sim = scene.sim;
-
-    for (uint32_t i = 0; i < NODES; i++)
-        node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_6;
-    sim_partition(sim, scene.away, scene.left);
-    sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
-    (void)sim_run_for(sim, LONG_MS);
-    for (uint32_t i = 0; i < 2; i++)
-        SAYS(sim, scene.others[i], "SET k new", "+OK\r\n");
-    sim_heal(sim);
-    cut_for(&scene, LONG_MS);
-    for (uint32_t i = 0; i < 2; i++) {
-        SAYS(sim, scene.others[i], "GET k", "$3\r\nnew\r\n");
-        cr_assert(eq(u32,
-                     node_shared(sim_node(sim, scene.others[i]))->feature_level,
-                     FEATURE_LEVEL_6));
-    }
-    sim_free(sim);
-}
-
 /* Only the client's node is back in touch with the primary. */
 CASE(ring_outages, reads_go_on_if_the_holder_stays_cut_off)
 {

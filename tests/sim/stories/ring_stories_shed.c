@@ -2,7 +2,6 @@
  * Tombstones and element stamps while W nodes are silent. shed_swarm.c has the
  * common cases.
  */
-#include "base/feature_level.h"
 #include "sim/stories/story.h"
 #include "storage/store/moving.h"
 #include "storage/store/replicate.h"
@@ -343,51 +342,6 @@ CASE(ring_shed, a_sibling_brings_no_deleted_value_back)
     heal(&s);
     REFUSES(s.sim, s.near, "KULA.SIBLINGS {k}s", "*1\r\n");
     SAYS(s.sim, s.near, "GET {k}s", "$3\r\nnew\r\n");
-    sim_free(s.sim);
-}
-
-static struct split
-start_at_level_5(uint64_t seed)
-{
-    struct split s = start(seed, NULL);
-
-    (void)sim_run_for(s.sim, 30 * 1000);
-    limit_stores(&s, POLICY_NOEVICTION);
-    for (uint32_t node = 0; node < NODES; node++)
-        node_shared(sim_node(s.sim, node))->feature_level = FEATURE_LEVEL_5;
-    return s;
-}
-
-CASE(ring_shed, level_5_waits_only_for_w_silent_nodes)
-{
-    struct split s = start_at_level_5(10);
-
-    isolate(&s, s.far, s.far);
-    churn(&s);
-    cr_expect(stats_of(&s).dead_bytes <= MAX_BYTES / 20);
-    isolate(&s, s.far, s.stand_in);
-    repeat(&s, s.near, "SET {k}a", "x PX 100", 15);
-    cr_expect(stats_of(&s).dead_bytes > MAX_BYTES / 7);
-    repeat(&s, s.near, "SET {k}b", "x PX 100", 15);
-    cr_expect(stats_of(&s).dead_bytes <= MAX_BYTES / 4);
-    sim_free(s.sim);
-}
-
-CASE(ring_shed, level_5_waits_for_a_node_that_may_deliver_again)
-{
-    struct split s = start_at_level_5(11);
-
-    isolate(&s, s.far, s.stand_in);
-    SAYS_SOON(s.sim, s.far, "SET {k} old", OK);
-    isolate(&s, s.far, s.far);
-    SAYS_SOON(s.sim, s.near, "GET {k}", "$3\r\nold\r\n");
-    cr_expect(eq(u64, stats_of(&s).receipt_bytes, 0));
-    SAYS(s.sim, s.near, "DEL {k}", ":1\r\n");
-    (void)sim_run_for(s.sim, 30 * 1000);
-    repeat(&s, s.near, "SET {k}churn", "x", 12);
-    repeat(&s, s.near, "DEL {k}churn", "", 12);
-    heal(&s);
-    SAYS(s.sim, s.near, "GET {k}", NIL);
     sim_free(s.sim);
 }
 

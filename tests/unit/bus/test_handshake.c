@@ -832,27 +832,3 @@ CASE(handshake, its_time_begins_when_the_connection_stands)
     cr_expect(eq(int, (int)pair.caller.refusal, LINK_REFUSED_TIME));
     pair_deinit(&pair);
 }
-
-CASE(handshake, a_probe_finds_only_a_node_of_release_1)
-{
-    static const char *const rings[] = {"home", "other"};
-    struct buf old = golden_read("handshake-challenge-release-1");
-
-    cr_expect(handshake_read_probe(buf_bytes(&old)) == HANDSHAKE_UNORDERED);
-    buf_deinit(&old);
-    for (uint32_t i = 0; i < ARRAY_LEN(rings); i++) {
-        struct buf probe = {0};
-        struct bytes answer;
-        struct pair pair;
-
-        pair_init(&pair);
-        handshake_write_probe(&probe, rings[i], PAIR_WALL_MS);
-        pair_feed(&pair, &pair.answerer, buf_bytes(&probe));
-        answer = link_output(&pair.answerer);
-        cr_expect(handshake_read_probe(answer) == HANDSHAKE_OTHER);
-        answer.size--;
-        cr_expect(handshake_read_probe(answer) == HANDSHAKE_INCOMPLETE);
-        buf_deinit(&probe);
-        pair_deinit(&pair);
-    }
-}

@@ -2,6 +2,7 @@ check_PROGRAMS += tests/unit/node/test_node
 tests_unit_node_test_node_SOURCES = \
 	tests/unit/ring/make.c \
 	tests/unit/node/test_backpressure.c \
+	tests/unit/node/test_floor.c \
 	tests/unit/node/test_node.c \
 	tests/unit/node/test_pairs.c \
 	tests/unit/node/test_ring.c \

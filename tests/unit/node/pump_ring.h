@@ -4,6 +4,8 @@
 
 #include "unit/node/pump.h"
 
+#include "base/err.h"
+
 enum { FIRST = 1, SECOND = 2, THIRD = 4 }; /* seeds */
 
 static inline bool
@@ -28,6 +30,20 @@ static inline int64_t
 wall_ms(const struct pump *pump)
 {
     return (int64_t)(pump_wall_us(pump) / 1000);
+}
+
+/* As if gossip had brought newer settings with these lines. */
+static inline void
+hear_settings(struct worker *worker, const char *lines)
+{
+    struct members *members = worker->node->ring->members;
+    struct bytes before;
+
+    ring_enter(worker);
+    cr_assert(members_publish_settings(members,
+                                       members_settings(members, &before) + 1,
+                                       bytes_str(lines)) == ERR_OK);
+    ring_leave(worker);
 }
 
 #define SAYS(client, text, reply)                                              \

@@ -1,10 +1,8 @@
 /* Settings of the whole ring, and its feature level. */
 #include "unit/node/pump_ring.h"
 
-#include "base/err.h"
 #include "node/services/settings/agreed.h"
 #include "node/services/settings/feature.h"
-#include "storage/store/merge/provisional.h"
 
 static bool
 all_have_quorum_one(struct pump *pump)
@@ -107,7 +105,7 @@ CASE(ring, newer_settings_without_the_raise_do_not_lower_the_feature_level)
     pump_run(&pump, 1, FIRST, "");
     cr_assert(pump_until(&pump, pump_is_whole, 20000));
     pump.is_cut[1] = true;
-    feature_propose_highest(raised);
+    feature_propose(raised, FEATURE_LEVEL_MAX);
     pump_time(&pump, 500);
     SAYS(pump_client(&pump, 1, 0), "KULA.PREFIX SET x w 1", "+OK\r\n");
     pump_time(&pump, 500);
@@ -116,93 +114,6 @@ CASE(ring, newer_settings_without_the_raise_do_not_lower_the_feature_level)
     pump.is_cut[1] = false;
     pump_time(&pump, 10000);
     cr_expect(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_MAX);
-    pump_end(&pump);
-}
-
-/* Return true if the node would deliver a numbered write of that time. */
-static bool
-delivers_numbered(struct pump *pump, uint32_t node, int64_t wall_ms)
-{
-    struct store *store = pump->nodes[node].node->shared.store;
-    const struct store_key key = store_key(store, 0, BYTES_LIT("k"));
-    struct buf cells = {0};
-    struct record record;
-    bool has_cell;
-
-    record_begin(&record, RECORD_VALUE, 0, key.name,
-                 stamp_numbered(stamp_next(STAMP_NEVER, wall_ms, 9)));
-    record.value = BYTES_LIT("v");
-    store_lock(store, key.slot);
-    (void)store_merge(store, &key, &record, wall_ms, NULL);
-    cr_assert(cell_export(store, key.slot, key.hash, STAMP_NEVER, &cells));
-    store_unlock(store, key.slot);
-    has_cell = cells.used > 0;
-    buf_deinit(&cells);
-    return has_cell;
-}
-
-CASE(ring, only_stamps_after_the_raise_count_as_numbered)
-{
-    struct pump pump;
-    int64_t wall_ms;
-
-    pump_start(&pump);
-    pump_run(&pump, 0, FIRST, "");
-    pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
-    pump_run(&pump, 1, FIRST, "");
-    cr_assert(pump_until(&pump, pump_is_whole, 20000));
-    wall_ms = node_worker(pump.nodes[0].node, 0)->env->wall_ms;
-    cr_expect(delivers_numbered(&pump, 1, wall_ms));
-    SAYS(pump_client(&pump, 0, 0), "KULA.FEATURE RAISE", "+OK\r\n");
-    pump_time(&pump, 5000);
-    for (uint32_t i = 0; i < 2; i++) {
-        cr_expect(delivers_numbered(&pump, i, wall_ms + 1));
-        cr_expect(not(delivers_numbered(&pump, i, wall_ms + 5000)));
-    }
-    pump_end(&pump);
-}
-
-/* As if gossip had brought newer settings with these lines. */
-static void
-hear_settings(struct worker *worker, const char *lines)
-{
-    struct members *members = worker->node->ring->members;
-    struct bytes before;
-
-    ring_enter(worker);
-    cr_assert(members_publish_settings(members,
-                                       members_settings(members, &before) + 1,
-                                       bytes_str(lines)) == ERR_OK);
-    ring_leave(worker);
-}
-
-CASE(ring, the_level_never_spreads_without_the_time_of_its_raise)
-{
-    struct worker *worker;
-    struct pump pump;
-    int64_t wall_ms;
-    char lines[96];
-
-    pump_start(&pump);
-    pump_run(&pump, 0, FIRST, "");
-    pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
-    pump_run(&pump, 1, FIRST, "");
-    cr_assert(pump_until(&pump, pump_is_whole, 20000));
-    worker = node_worker(pump.nodes[0].node, 0);
-    wall_ms = worker->env->wall_ms;
-    (void)snprintf(lines, sizeof(lines),
-                   "feature-level 10 on\nnumbered-stamps %lld on\n",
-                   (long long)wall_ms + 1000);
-    pump.is_cut[1] = true;
-    pump_time(&pump, 5000);
-    hear_settings(worker, lines);
-    hear_settings(worker, "read-quorum 1 2\n");
-    pump_time(&pump, 500);
-    pump.is_cut[1] = false;
-    pump_time(&pump, 10000);
-    cr_assert(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_10);
-    cr_expect(delivers_numbered(&pump, 1, wall_ms));
-    cr_expect(not(delivers_numbered(&pump, 1, wall_ms + 5000)));
     pump_end(&pump);
 }
 
@@ -233,7 +144,7 @@ CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
     pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
     pump_run(&pump, 1, FIRST | THIRD, "");
     cr_assert(pump_until(&pump, pump_is_whole, 20000));
-    cr_assert(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_ORDERED);
+    cr_assert(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_FLOOR);
 
     pump.is_cut[2] = true;
     pump_run(&pump, 2, 0, "");
@@ -246,7 +157,7 @@ CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
     cr_assert(pump_until(&pump, pump_is_whole, 20000));
     for (uint32_t i = 0; i < 3; i++)
         cr_expect(eq(u32, feature_level(pump.nodes[i].node->ring),
-                     FEATURE_LEVEL_ORDERED));
+                     FEATURE_LEVEL_FLOOR));
     pump_end(&pump);
 }
 

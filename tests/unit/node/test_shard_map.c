@@ -82,12 +82,10 @@ real_number(uint16_t number, uint16_t self)
 }
 
 static struct shown
-show(const struct history *history, const struct ring_map *map, uint16_t self,
-     bool has_anchors)
+show(const struct history *history, const struct ring_map *map, uint16_t self)
 {
     struct shard_node nodes[NUMBERS] = {{.replica_port = 1}};
-    struct shard_roster roster = {
-        .self = self, .has_anchors = has_anchors, .nodes = nodes, .count = 1};
+    struct shard_roster roster = {.self = self, .nodes = nodes, .count = 1};
     struct shown shown = {0};
 
     for (uint16_t number = 1; number < (uint16_t)NUMBERS; number++) {
@@ -138,7 +136,7 @@ check_master(struct history *history, const struct shown *shown,
 static void
 check_map(struct history *history, const struct ring_map *map, uint16_t self)
 {
-    struct shown shown = show(history, map, self, true);
+    struct shown shown = show(history, map, self);
     uint32_t held[NUMBERS] = {0}, forwarded[NUMBERS] = {0};
 
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
@@ -154,7 +152,7 @@ check_map(struct history *history, const struct ring_map *map, uint16_t self)
 
         if (held[number] > 0) check_master(history, &shown, number);
         if (history->health[number] == 0) continue;
-        other = show(history, map, number, true);
+        other = show(history, map, number);
         REQUIRE(history, memcmp(&shown, &other, sizeof(shown)) == 0);
         REQUIRE(history, forwarded[number] <= 1);
         REQUIRE(history, held[number] > 0 ||
@@ -186,28 +184,6 @@ CASE(shard_map, the_rules_hold_through_joins_leaves_failures_and_divisions)
     }
 }
 
-CASE(shard_map, an_undivided_ring_keeps_the_slots_of_level_7)
-{
-    struct history history = {.make = make_new(SLOTS, RING_OWNERS_MAX, 1)};
-
-    join(&history);
-    while (history.last_number < RING_OWNERS_MAX) {
-        struct shown before, after;
-        struct ring_map *map;
-
-        join(&history);
-        map = make_map(history.make);
-        before = show(&history, map, 1, false);
-        after = show(&history, map, 1, true);
-        cr_expect(
-            memcmp(before.masters, after.masters, sizeof(after.masters)) == 0);
-        for (uint32_t number = 1; number <= history.last_number; number++)
-            cr_expect(after.follows[number] != number);
-        ring_map_free(map);
-    }
-    make_free(history.make);
-}
-
 /* Clients of CLUSTER NODES spread reads over a master's followers. They list
  * keys at one follower of each master, so each followed master repeats them. */
 CASE(shard_map, the_other_nodes_of_an_undivided_ring_follow_its_primary)
@@ -220,7 +196,7 @@ CASE(shard_map, the_other_nodes_of_an_undivided_ring_follow_its_primary)
 
         join(&history);
         map = make_map(history.make);
-        shown = show(&history, map, 1, true);
+        shown = show(&history, map, 1);
         for (uint32_t number = 1; number <= history.last_number; number++)
             cr_expect(number == shown.masters[0] ||
                       shown.follows[number] == shown.masters[0]);

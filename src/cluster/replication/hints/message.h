@@ -15,13 +15,13 @@ enum cells_kind {
     CELLS_BATCH,   /* part of a delivery to the primary of `term` */
     CELLS_CONFIRM, /* answer once `copies` owners have all that you have */
     /* Answers, with the id of the question. */
-    CELLS_TAKEN, /* except for its cells, whose keys are locked; level 5 */
+    CELLS_TAKEN, /* except for its cells, whose keys are locked */
     /* A change set did not apply, so send the keys' cells. Of a batch: there
      * is no space for it. */
     CELLS_LACKING,
     CELLS_SEALED, /* the primary of `term` takes no more changes */
     CELLS_REFUSED,
-    /* From level 7; replication/host/forks/own_writes.h. `set` is a slot. */
+    /* See replication/host/forks/own_writes.h. `set` is a slot. */
     CELLS_HURRY, /* deliver your cells of it first */
     /* They have committed, or are at the acting node `term`. `copies` is 1 if
      * the sender knows a primary with a quorum. */

@@ -1,6 +1,5 @@
 #include "cluster/replication/host/local_set.h"
 
-#include "base/feature_level.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
@@ -556,7 +555,7 @@ local_set_append_report(struct local_set *local, uint32_t tick)
 
     durable_begin(local->sets);
     changes->used = 0;
-    if (tick != 0 && *local->sets->config.feature_level >= FEATURE_LEVEL_11) {
+    if (tick != 0) {
         wire_put_u8(changes, LOCAL_SET_REPORT);
         wire_put_u32(changes, tick);
     }

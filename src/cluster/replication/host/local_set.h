@@ -18,7 +18,7 @@ enum local_set_flag {
     /* Keys that no command has removed. Every copy counts them for INFO. */
     LOCAL_SET_DROPS = 4,
     /* The primary announces expired hash fields up to this store_expiry_tick(),
-     * so a successor must not. Level 11. */
+     * so a successor must not. */
     LOCAL_SET_REPORT = 8,
 };
 

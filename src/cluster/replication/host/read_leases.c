@@ -5,7 +5,6 @@
  */
 #include "cluster/replication/host/read_leases.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/check.h"
@@ -144,8 +143,7 @@ read_leases_allow(struct local_set *local)
     uint64_t own = ring_view_dc(config->view, local->sets->self);
     uint32_t members = 0;
 
-    if (*config->feature_level < FEATURE_LEVEL_6 || local->set->quorum == 1)
-        return;
+    if (local->set->quorum == 1) return;
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         uint64_t dc = ring_view_dc(config->view, local->set->members[i]);
 

@@ -5,8 +5,8 @@
  * and its own on to the followers, because one of them evicts after a failover.
  * Only news is reported: a read that changes the key's rank or, while idle
  * times are in demand (node/idle_times.h), its first in a lap.
- * A report is a sequence of: varint slot | u64 key hash. From feature level 6,
- * followers also report misses, with STORE_READ_MISSED added to the slot.
+ * A report is a sequence of: varint slot | u64 key hash. Followers
+ * also report misses, with STORE_READ_MISSED added to the slot.
  * Reports are not repeated if they are lost. The lock must be held.
  */
 #ifndef CLUSTER_REPLICATION_HOST_READS_H

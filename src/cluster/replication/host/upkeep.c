@@ -82,9 +82,7 @@ sets_upkeep_fork_of(const struct sets *sets, uint32_t slot)
 {
     struct local_set *local;
 
-    if (!sets->sloppy.limits.leaves_traces ||
-        delivery_is_clean(&sets->sloppy.keys, slot))
-        return NULL;
+    if (delivery_is_clean(&sets->sloppy.keys, slot)) return NULL;
     local = local_of_slot(sets, slot);
     return local != NULL && !local_set_may_write(local) &&
                    may_change_keys(local)
@@ -248,7 +246,7 @@ raise_horizon(struct local_set *local)
         horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
     } else if (!limits->has_pressure || !policy_evicts_all(store)) {
         return;
-    } else if (limits->leaves_traces) {
+    } else {
         horizon.bits = min_u64(limits->horizon.bits, sets->sloppy.since.bits);
     }
     if (rset_info(local->log).position.index != local->horizon_index ||

@@ -1,5 +1,5 @@
 /*
- * rule_slices.h - ends a large co-location rule in slices, at level 6.
+ * rule_slices.h - ends a large co-location rule in slices.
  *
  * Each slice is a whole change of topology/mover.h, so it is safe
  * for the same reasons, and any leader can take the next one. When a survey

@@ -689,7 +689,7 @@ decide(struct autoscale *scaler, const struct scale_view *view)
         (void)drain_nodes(scaler, view, 1);
     } else if (policy->obstacle != NULL) {
         report_once(scaler, view, "blocked", policy->obstacle);
-    } else if (policy->is_for_cpu && view->config.has_trials) {
+    } else if (policy->is_for_cpu) {
         begin_trial(scaler, view);
     } else {
         (void)add_nodes(scaler, view, 1);

@@ -66,7 +66,6 @@ struct scale_node {
 
 struct scale_config {
     bool is_enabled, is_dry_run;
-    bool has_trials; /* the feature level allows struct scale_trial */
     uint32_t min_nodes, max_nodes, copies;
     bool is_auto;                 /* `replicas auto` */
     uint32_t undivided_sizes;     /* from copies_by_size(), also without it */

@@ -6,7 +6,7 @@
  *
  *     KIND,FAILURES,RUNNER,NUMBER,PORT,BUS_PORT,HOST,NAME[,PHASE,FROM,TO,COST]
  *
- * From level 12, ;NUMBER,PORT,BUS_PORT,HOST,NAME follows for each postponed
+ * Then ;NUMBER,PORT,BUS_PORT,HOST,NAME follows for each postponed
  * release. As one text, a node is never both there and in the task.
  */
 #ifndef CLUSTER_TOPOLOGY_SCALE_POLICY_SCALE_TASK_H

@@ -136,8 +136,7 @@ measure_work(struct load_meter *meter, const struct worker *worker,
     double percent = fmax(cpu_us / us_per_percent, serial_us / core_percent_us);
 
     meter->sampled_ms = now_ms;
-    if (cmd_has_level(node_shared(node), FEATURE_LEVEL_6))
-        traffic.mix = take_mix(&node_shared(node)->hot_keys);
+    traffic.mix = take_mix(&node_shared(node)->hot_keys);
     traffic.execution =
         (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
     gauges[SCALE_CPU] = min_u64(100, (uint64_t)round(percent));
@@ -268,8 +267,7 @@ load_meter_read(struct load_meter *meter, const struct worker *worker,
     gauges[GAUGE_FLAGS] |= gauges_pack_size(present_size(worker_node(worker)));
     /* Further copies that stay uncompressed would divide the ring again. */
     if (!ring_has_surplus(worker_ring(worker)) &&
-        !(cmd_has_level(worker_shared(worker), FEATURE_LEVEL_8) &&
-          compression_is_on(worker_shared(worker)->store)))
+        !compression_is_on(worker_shared(worker)->store))
         gauges[GAUGE_HELD] +=
             compression_saved_bytes(worker_shared(worker)->store);
 }

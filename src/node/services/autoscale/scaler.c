@@ -103,7 +103,6 @@ read_config(const struct ring *ring)
     struct scale_config config = {
         .is_enabled = mode != AUTOSCALE_NO,
         .is_dry_run = mode == AUTOSCALE_DRY_RUN,
-        .has_trials = cmd_has_level(ring_shared(ring), FEATURE_LEVEL_6),
         .min_nodes = (uint32_t)max_u64(
             (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
             ring_replicas(ring)->is_auto

@@ -411,10 +411,7 @@ static void
 run_rules(struct cmd_call *call, struct backup *backup)
 {
     const struct policy_rules *rules = policy_rules(call->store);
-    const struct prefixes *prefixes =
-        cmd_has_level(call->env->shared, FEATURE_LEVEL_9)
-            ? atomic_load(&call->env->shared->prefixes)
-            : NULL;
+    const struct prefixes *prefixes = atomic_load(&call->env->shared->prefixes);
     struct buf line = {0};
 
     (void)backup;

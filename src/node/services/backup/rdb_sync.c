@@ -266,8 +266,6 @@ run_sync(struct cmd_call *call, bool is_psync)
         reply_error(
             call->reply,
             "ERR a snapshot needs a connection that gets no other messages");
-    } else if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) {
-        reply_error(call->reply, CMD_LEVEL_ERROR);
     } else if (session->renames != NULL &&
                !renames_resolve(session->renames, &backup)) {
         reply_error(call->reply,

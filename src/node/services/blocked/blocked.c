@@ -126,9 +126,6 @@ blocked_new(struct cmd_call *call, uint64_t serial)
                                               call->env->router != NULL &&
                                               is_repeated(call, i);
     }
-    blocked->is_key_by_key = blocked->command.has_ids &&
-                             call->env->router != NULL &&
-                             !cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
     blocked->worker = worker_of_call(call);
     blocked->session = session_of_call(call);
     blocked->serial = serial;

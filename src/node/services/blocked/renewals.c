@@ -20,9 +20,7 @@ renewals_want(struct worker *worker, uint16_t node)
 {
     struct renewal **all = &blocked_clients(worker)->renewals;
 
-    if (worker_env(worker)->router == NULL || node >= RING_NUMBERS ||
-        !cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6))
-        return;
+    if (worker_env(worker)->router == NULL || node >= RING_NUMBERS) return;
     if (*all == NULL) *all = mem_must_zero(RING_NUMBERS * sizeof(**all));
     (*all)[node].wanted_until_ms =
         worker_env(worker)->now_ms + WAITERS_LEASE_MS;

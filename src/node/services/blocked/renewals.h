@@ -5,7 +5,7 @@
  *     RENEW     u16 node | u8 worker | u64 oldest serial
  *     RENEWED   u16 node | u8 worker | u64 token of waiters_renew()
  *
- * `node` and `worker` are the sender's. RENEW needs feature level 6.
+ * `node` and `worker` are the sender's.
  */
 #ifndef NODE_SERVICES_BLOCKED_RENEWALS_H
 #define NODE_SERVICES_BLOCKED_RENEWALS_H

@@ -1,6 +1,5 @@
 #include "node/services/colocation/placement_host.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "cluster/topology/key_rules/key_transfer.h"
@@ -488,8 +487,6 @@ run_mover(struct worker *worker)
                       .wall_ms = worker_env(worker)->wall_ms,
                       .pinned = store_pinned_dbs(worker_shared(worker)->store),
                       .unreachable = find_unreachable(ring),
-                      .has_level_6 =
-                          cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6),
                       .limits = placement_host_limits(ring)});
     if (mover->request.change.verb == RULE_RESCUE &&
         mover->request.outcome == MOVER_DONE)

@@ -262,12 +262,9 @@ protects_a_cache(struct worker *worker, const struct key_rules *next)
 static bool
 may_guess(struct worker *worker, const struct rule_change *change)
 {
-    struct key_rules *next;
-    bool may;
+    struct key_rules *next = copy_rules(worker_shared(worker)->store);
+    bool may = applies(worker, next, change) && !protects_a_cache(worker, next);
 
-    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_5)) return false;
-    next = copy_rules(worker_shared(worker)->store);
-    may = applies(worker, next, change) && !protects_a_cache(worker, next);
     mem_free(next);
     return may;
 }

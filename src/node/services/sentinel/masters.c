@@ -99,8 +99,7 @@ share_name(struct cmd_call *call, struct directory *directory,
 
     lock_take(&directory->lock);
     entry = remember_name(directory, name);
-    is_due = entry != NULL && entry->share_ms <= env->now_ms &&
-             cmd_has_level(env->shared, FEATURE_LEVEL_5);
+    is_due = entry != NULL && entry->share_ms <= env->now_ms;
     if (is_due) entry->share_ms = env->now_ms + SHARE_EVERY_MS;
     lock_drop(&directory->lock);
     if (is_due) env->shared->host->tell_peers(call, TOPIC_MASTER_NAME, name);
@@ -119,8 +118,7 @@ share_host(struct cmd_call *call, struct directory *directory)
 
     lock_take(&directory->lock);
     asker = askers_add(&directory->askers, host);
-    is_due =
-        asker->share_s <= now_s && cmd_has_level(env->shared, FEATURE_LEVEL_5);
+    is_due = asker->share_s <= now_s;
     if (is_due) asker->share_s = now_s + SHARE_EVERY_MS / 1000;
     lock_drop(&directory->lock);
     if (!is_due) return;

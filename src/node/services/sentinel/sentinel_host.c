@@ -37,7 +37,6 @@ enum { REPLAY_MS = 60000 };
 struct failover {
     struct directory directory;
     struct member_endpoint endpoint; /* this node's */
-    uint16_t role_port;              /* enters `endpoint` at feature level 5 */
     bool lacks_subnets;              /* rack-subnets names only other racks */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
@@ -186,8 +185,8 @@ list_members(struct worker *worker, struct roster *roster)
             roster->nodes[roster->count++].tier =
                 tier_of(ring_members(ring), &view, &self);
         }
-        if (cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6))
-            mark_seniors(ring_members(ring), &self, roster);
+
+        mark_seniors(ring_members(ring), &self, roster);
     }
     lock_drop(ring_lock(ring));
     return leaves;
@@ -320,10 +319,7 @@ update(struct worker *worker)
     failover->endpoint.state = is_unavailable ? ENDPOINT_UNAVAILABLE
                                : is_stopping  ? ENDPOINT_STOPPING
                                               : ENDPOINT_SERVING;
-    failover->endpoint.role_port =
-        cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ? failover->role_port
-                                                          : 0;
-    if (cmd_has_level(node_shared(node), FEATURE_LEVEL_6)) read_subnets(node);
+    read_subnets(node);
     if (node_ring(node) != NULL)
         leaves = list_members(worker, &fresh);
     else
@@ -449,7 +445,7 @@ visit_sessions(struct worker *worker)
     int64_t stopping_ms = atomic_load(&failover->stopping_ms);
     int64_t unavailable_ms = atomic_load(&failover->unavailable_ms);
     bool has_sentinel = failover->endpoint.sentinel_port != 0;
-    bool closes = has_sentinel || failover->role_port != 0;
+    bool closes = has_sentinel || failover->endpoint.role_port != 0;
     struct visit visit = {
         .has_sentinel = has_sentinel,
         .publishes = publications !=
@@ -607,7 +603,7 @@ failover_host_start(struct node *node, const struct node_config *config)
     failover->departing_ms = failover->stopping_ms = NEVER;
     failover->unavailable_ms = failover->sick_ms = NEVER;
     read_endpoint(settings, &failover->endpoint);
-    failover->role_port =
+    failover->endpoint.role_port =
         port_setting(settings, SETTING_ROLE_PORT, SETTING_ROLE_ANNOUNCE_PORT);
 }
 

@@ -235,7 +235,6 @@ access_take_announcement(struct node *node, struct link *link,
 
     lock_take(&access->lock);
     access->heard_users = max_u64(access->heard_users, users);
-    /* An older release names only the users. */
     if (!reader.is_bad) {
         access->heard_password = max_u64(access->heard_password, password);
         (void)catalog_merge(node_catalog(node), records);

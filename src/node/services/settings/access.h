@@ -7,7 +7,7 @@
  * the sender's newest user record. Until this node has one as new, its clients
  * get LOADING. A ring without users never waits. CONFIG SET requirepass is
  * awaited in the same way. The passwords of the nodes' configurations are in
- * that frame, so they arrive before any data can, at every feature level.
+ * that frame, so they arrive before any data can.
  */
 #ifndef NODE_SERVICES_SETTINGS_ACCESS_H
 #define NODE_SERVICES_SETTINGS_ACCESS_H

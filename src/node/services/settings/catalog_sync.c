@@ -1,6 +1,5 @@
 #include "node/services/settings/catalog_sync.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "node/services/service/api.h"
 #include "node/services/service/mail.h"
@@ -228,17 +227,14 @@ review(struct worker *worker)
     int64_t now_ms = worker_env(worker)->now_ms;
     struct buf change = {0};
     uint64_t leftovers;
-    bool records_trims;
 
     if (worker_ring(worker) == NULL) return;
-    records_trims = sync->is_complete &&
-                    cmd_has_level(worker_shared(worker), FEATURE_LEVEL_12);
-    catalog_record_trims(sync->catalog, records_trims);
+    catalog_record_trims(sync->catalog, sync->is_complete);
     if (now_ms < sync->next_review_ms ||
         atomic_load(&worker_shared(worker)->is_loading))
         return;
     sync->next_review_ms = now_ms + REVIEW_MS;
-    if (records_trims) catalog_put_adopted(sync->catalog, &change);
+    if (sync->is_complete) catalog_put_adopted(sync->catalog, &change);
     leftovers = find_all_orphans(worker, NULL) + change.used;
     if (leftovers != sync->leftovers) sync->leftovers_since_ms = now_ms;
     sync->leftovers = leftovers;

@@ -13,8 +13,7 @@
  * something, it gets all records. A ring without records sends nothing.
  *
  * A put may be left out if every member confirms CATALOG_REPEAT. Fewer will not
- * do: any other may have a later change, which would then win. Release 0.7
- * answers with nothing.
+ * do: any other may have a later change, which would then win.
  *
  * Records that are named after a node are deleted soon after it has left,
  * unless the ring still uses its password.

@@ -134,23 +134,13 @@ prepare(const struct cmd_shared *shared, struct bytes name,
     if (id == SETTING_MIN_REPLICAS_TO_WRITE)
         return "set it on each node with CONFIG SET, or set write-quorum, "
                "which decides how many copies a write needs";
-    if (id == SETTING_SLOPPY_QUORUM && !cmd_has_level(shared, FEATURE_LEVEL_8))
-        return "it needs feature level 8; run kula-ctl upgrade finalize";
-    if (id == SETTING_SLOPPY_QUORUM && value != NULL &&
-        bytes_is_nocase(*value, "majority") &&
-        !cmd_has_level(shared, FEATURE_LEVEL_12))
-        return "majority needs feature level 12; run kula-ctl upgrade finalize";
-    if (id == SETTING_ONLY_HOME_VOTES && value != NULL &&
-        !bytes_equal(*value, BYTES_LIT("no")) &&
-        !cmd_has_level(shared, FEATURE_LEVEL_11))
-        return "it needs feature level 11; run kula-ctl upgrade finalize";
     if (settings_use(id) != USE_WORKS) return "it has no effect in Kula";
     if (settings_is_shared(id)) {
         buf_must_add(&change->value, value != NULL ? "=" : "-", 1);
     } else if (!agreed_has_setting(id)) {
         return "it is never shared between nodes; set it on each node";
     } else if (value == NULL) {
-        if (!settings_can_derive(id) || !cmd_has_level(shared, FEATURE_LEVEL_6))
+        if (!settings_can_derive(id))
             return "it must be equal on all nodes; set another value instead";
         buf_must_add(&change->value, "-", 1);
     }

@@ -30,8 +30,7 @@ config_set_share(struct cmd_call *call, enum setting id)
     /* A reply can wait for only one thing, and only in a session. */
     if (call->arg_count > 4 || (call->client->flags & CLIENT_PROXY))
         asker.is_in_exec = true;
-    if (agreed_share(worker, id, &line) &&
-        cmd_has_level(call->env->shared, FEATURE_LEVEL_7))
+    if (agreed_share(worker, id, &line))
         call->env->shared->host->ask_peers(
             &asker, &(struct peer_query){.topic = TOPIC_SETTING,
                                          .question = buf_bytes(&line)});

@@ -1,8 +1,8 @@
 /*
  * config_set.h - per-node settings that a plain CONFIG SET changes everywhere.
  *
- * The value becomes a line of ring_config.h, which spreads by gossip. From
- * feature level 7 it is also sent as TOPIC_SETTING, and the reply waits.
+ * The value becomes a line of ring_config.h, which spreads by gossip. It
+ * is also sent as TOPIC_SETTING, and the reply waits.
  */
 #ifndef NODE_SERVICES_SETTINGS_CONFIG_SET_H
 #define NODE_SERVICES_SETTINGS_CONFIG_SET_H

@@ -266,9 +266,7 @@ eviction_rules_tick(struct worker *worker)
     uint64_t generation = catalog_generation(node_catalog(worker_node(worker)));
     bool is_changed = generation != state->generation;
 
-    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6) ||
-        (!is_changed && worker_env(worker)->now_ms < state->review_ms))
-        return;
+    if (!is_changed && worker_env(worker)->now_ms < state->review_ms) return;
     state->generation = generation;
     state->review_ms = worker_env(worker)->now_ms + REVIEW_MS;
     lock_take(ring_lock(ring));

@@ -3,7 +3,7 @@
  * and the ring's rules.
  *
  * A key is evicted by its primary, so a rule in one node's file must apply on
- * all. At feature level 6, each node keeps its file's rules in the catalog:
+ * all. So each node keeps its file's rules in the catalog:
  *
  *     name    the node's id
  *     value   for each rule: u8 1 for a database | u8 policy | bytes name

@@ -3,97 +3,40 @@
  * saves it. The line's version is the level, so a merge never lowers it.
  *
  * What a member supports is a property of its running process, so it is learned
- * from the link and not from saved facts. A peer that sends no FEATURES frame
- * supports the lowest level of its bus protocol.
+ * from the link and not from saved facts.
  */
 #include "node/services/settings/feature.h"
 
-#include "base/memory.h"
 #include "node/services/service/api.h"
+#include "node/services/settings/numbered.h"
 #include "node/services/settings/pairs.h"
-#include "node/services/settings/quorums.h"
 #include "node/services/settings/state.h"
-#include "storage/store/merge/provisional.h"
-#include "storage/store/stamp_time.h"
+
+#include <stdio.h>
 
 #define LINE_NAME "feature-level"
-/* Its version is the time from which stamp_is_numbered() can be trusted. A ring
- * that never had a node of 0.7 has no such line. */
-#define NUMBERED_NAME "numbered-stamps"
 
 uint32_t
 feature_level(const struct ring *ring)
 {
-    return atomic_load(&ring_shared(ring)->feature_level);
-}
-
-static uint64_t
-version_in(struct bytes settings, struct bytes name)
-{
-    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
-    uint64_t version;
-
-    pairs_take(pairs, settings);
-    version = pairs_version(pairs, name);
-    mem_free(pairs);
-    return version;
+    return atomic_load(&ring_settings(ring)->feature.level);
 }
 
 static uint32_t
 level_in(struct bytes settings)
 {
-    uint64_t level = version_in(settings, BYTES_LIT(LINE_NAME));
+    uint64_t level = pairs_version_in(settings, BYTES_LIT(LINE_NAME));
 
-    return (uint32_t)min_u64(max_u64(level, FEATURE_LEVEL_ORDERED),
-                             FEATURE_LEVEL_MAX);
-}
-
-/* The next agreed_take publishes the line. The ring lock is held. */
-static void
-keep_line(struct ring *ring, uint32_t level)
-{
-    if (level_in(buf_bytes(&ring_settings(ring)->agreed_text)) < level)
-        buf_must_printf(&ring_settings(ring)->agreed_text, LINE_NAME " %u on\n",
-                        level);
+    return (uint32_t)min_u64(max_u64(level, 1), FEATURE_LEVEL_MAX);
 }
 
 void
-feature_propose_highest(struct ring *ring)
+feature_propose(struct ring *ring, uint32_t level)
 {
-    keep_line(ring, FEATURE_LEVEL_MAX);
-}
-
-void
-feature_raise(struct ring *ring, int64_t wall_ms)
-{
-    const struct cmd_shared *shared = ring_shared(ring);
-    int64_t from_ms = stamp_time_ms(shared->store, wall_ms) +
-                      settings_int(shared->settings, SETTING_CLOCK_SKEW_MAX_MS);
-
-    if (feature_level(ring) < FEATURE_LEVEL_10)
-        buf_must_printf(&ring_settings(ring)->agreed_text,
-                        NUMBERED_NAME " %lld on\n", (long long)from_ms);
-    feature_propose_highest(ring);
-}
-
-/* Older stamps may be of 0.7's provisional writes, which must be delivered. So
- * the line is kept, and level 10 is never published without it. */
-static void
-withhold_numbered(struct ring *ring, uint32_t level, struct bytes settings)
-{
-    const struct bytes name = BYTES_LIT(NUMBERED_NAME);
     struct buf *own = &ring_settings(ring)->agreed_text;
-    int64_t heard_ms = (int64_t)version_in(settings, name);
-    int64_t from_ms = (int64_t)version_in(buf_bytes(own), name);
 
-    if (heard_ms > from_ms) {
-        from_ms = heard_ms;
-        buf_must_printf(own, NUMBERED_NAME " %lld on\n", (long long)from_ms);
-    }
-    cell_withhold_numbered(ring_shared(ring)->store,
-                           level >= FEATURE_LEVEL_10
-                               ? stamp_next(STAMP_NEVER, from_ms, 0)
-                               : STAMP_NEVER);
+    if (level_in(buf_bytes(own)) < level)
+        buf_must_printf(own, LINE_NAME " %u on\n", level);
 }
 
 /* feature_update() has dropped an earlier ring's lines by now. Without the new
@@ -101,14 +44,12 @@ withhold_numbered(struct ring *ring, uint32_t level, struct bytes settings)
 void
 feature_forget_other_lines(struct ring *ring)
 {
-    struct buf *own = &ring_settings(ring)->agreed_text;
-    uint64_t from_ms = version_in(buf_bytes(own), BYTES_LIT(NUMBERED_NAME));
-    uint32_t level = level_in(buf_bytes(own));
+    struct buf before = ring_settings(ring)->agreed_text;
 
-    own->used = 0;
-    if (from_ms != 0)
-        buf_must_printf(own, NUMBERED_NAME " %lld on\n", (long long)from_ms);
-    keep_line(ring, level);
+    ring_settings(ring)->agreed_text = (struct buf){0};
+    numbered_keep(ring, buf_bytes(&before));
+    feature_propose(ring, level_in(buf_bytes(&before)));
+    buf_deinit(&before);
 }
 
 /* Clients that see the level must see this too, so it cannot wait for a tick.
@@ -116,46 +57,51 @@ feature_forget_other_lines(struct ring *ring)
 static void
 note_search_default(struct ring *ring, struct bytes settings)
 {
-    const struct bytes name = BYTES_LIT(QUORUMS_DEFAULTS_LINE);
+    const struct bytes name = BYTES_LIT(DEFAULTS_LINE);
     struct bytes own = buf_bytes(&ring_settings(ring)->agreed_text);
 
     ring_shared(ring)->searches_by_default =
-        max_u64(version_in(settings, name), version_in(own, name)) >=
-        DEFAULTS_SEARCH;
+        max_u64(pairs_version_in(settings, name),
+                pairs_version_in(own, name)) >= DEFAULTS_SEARCH;
 }
 
-void
+bool
 feature_update(struct ring *ring)
 {
     const struct node_effects *effects = node_effects(ring_node(ring));
     struct bytes settings;
     uint64_t version = members_settings(ring_members(ring), &settings);
     bool has_ring = members_has_ring(ring_members(ring));
-    uint32_t before = feature_level(ring), level;
+    uint32_t before = feature_level(ring), level, running;
 
     /* The lines of a ring that has yielded must not reach the other ring. */
     if (version == 0 && !has_ring) ring_settings(ring)->agreed_text.used = 0;
     if (version == 0 && ring_is_first_run(ring) &&
         members_is_alone(ring_members(ring)))
-        feature_propose_highest(ring);
+        feature_propose(ring, FEATURE_LEVEL_MAX);
     if (version == ring_settings(ring)->feature.settings_version && before != 0)
-        return;
+        return false;
     ring_settings(ring)->feature.settings_version = version;
     note_search_default(ring, settings);
     level = level_in(settings);
     /* A newer text may come from a node that has not heard of the raise. */
     if (level < before &&
         level_in(buf_bytes(&ring_settings(ring)->agreed_text)) >= before)
-        return;
-    withhold_numbered(ring, level, settings);
-    if (level == before) return;
-    keep_line(ring, level);
+        return false;
+    numbered_keep(ring, settings);
+    numbered_apply(ring, level);
+    if (level == before) return false;
+    feature_propose(ring, level);
+    running = (uint32_t)max_u64(level, FEATURE_LEVEL_FLOOR);
     /* The level falls only if an empty one-node ring yields to an older one. */
-    if (effects->require_level != NULL && (has_ring || before != 0))
-        effects->require_level(effects->self, level);
-    /* After a restart, the level says whether leases may have been granted. */
+    if (effects->require_level != NULL &&
+        max_u64(level, before) >= FEATURE_LEVEL_FLOOR)
+        effects->require_level(effects->self, running);
+    /* A restart must not take back what the new level has allowed. */
     if (has_ring && before != 0) members_flush(ring_members(ring));
-    atomic_store(&ring_shared(ring)->feature_level, level);
+    atomic_store(&ring_settings(ring)->feature.level, level);
+    atomic_store(&ring_shared(ring)->feature_level, running);
+    return true;
 }
 
 void
@@ -164,8 +110,39 @@ feature_note_peer(struct ring *ring, uint32_t number, uint8_t level)
     atomic_store(&ring_settings(ring)->feature.supported[number], level);
 }
 
-uint32_t
-feature_peer_level(const struct ring *ring, uint32_t number)
+/* Return why the member prevents a raise, or NULL. */
+static const char *
+problem_of(const struct ring *ring, const struct member_view *view,
+           uint32_t level, bool skips_down)
 {
-    return atomic_load(&ring_settings(ring)->feature.supported[number]);
+    bool is_reachable =
+        ring_view_health(ring_view(ring), view->number) & PEER_REACHABLE;
+
+    if (view->is_self || view->health == MEMBER_REMOVED ||
+        (skips_down && view->health != MEMBER_UP && !is_reachable))
+        return NULL;
+    if (view->number == 0) return "is about to join";
+    if (!is_reachable) return "is unreachable";
+    return ring_settings(ring)->feature.supported[view->number] < level
+               ? "runs an older release"
+               : NULL;
+}
+
+bool
+feature_next_blocker(const struct ring *ring, uint32_t level, bool skips_down,
+                     uint32_t *index, char text[FEATURE_BLOCKER_BYTES])
+{
+    struct member_view view;
+
+    while (feature_level(ring) < level &&
+           members_at(ring_members(ring), (*index)++, &view)) {
+        const char *problem = problem_of(ring, &view, level, skips_down);
+
+        if (problem == NULL) continue;
+        (void)snprintf(text, FEATURE_BLOCKER_BYTES, "node %u (%s:%u) %s",
+                       view.number, view.facts->host, view.facts->port,
+                       problem);
+        return true;
+    }
+    return false;
 }

@@ -3,66 +3,35 @@
  */
 #include "node/services/service/api.h"
 
-#include "base/memory.h"
 #include "node/services/service/control.h"
 #include "node/services/settings/feature.h"
-#include "node/services/settings/state.h"
+#include "node/services/settings/floor.h"
 
-#include <stdio.h>
-
-enum { BLOCKER_BYTES = MEMBER_ADDRESS_MAX + 64 };
-
-/* Describe why a member prevents a raise. Return false if it does not. */
-static bool
-is_blocker(const struct ring *ring, uint32_t index, char *out, size_t room)
+/* A ring below the floor goes no further, so that it can still roll back. */
+static uint32_t
+next_level(const struct ring *ring)
 {
-    const char *problem = "runs an older release";
-    struct member_view view;
-
-    if (!members_at(ring_members(ring), index, &view) || view.is_self ||
-        view.health == MEMBER_REMOVED)
-        return false;
-    if (view.number == 0)
-        problem = "is about to join";
-    else if (!(ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE))
-        problem = "is unreachable";
-    else if (atomic_load(
-                 &ring_settings(ring)->feature.supported[view.number]) >=
-             FEATURE_LEVEL_MAX)
-        return false;
-    (void)snprintf(out, room, "node %u (%s:%u) %s", view.number,
-                   view.facts->host, view.facts->port, problem);
-    return true;
+    return floor_is_awaited(ring) ? FEATURE_LEVEL_FLOOR : FEATURE_LEVEL_MAX;
 }
 
 static void
 reply_levels(struct reply *reply, const struct ring *ring)
 {
-    uint32_t total = members_count(ring_members(ring)), count = 0, i;
-    char(*texts)[BLOCKER_BYTES] = mem_must_array(NULL, total, BLOCKER_BYTES);
+    uint32_t level = next_level(ring), index = 0;
+    char text[FEATURE_BLOCKER_BYTES];
+    int64_t count = 0;
+    size_t blockers;
 
-    for (i = 0; i < total && feature_level(ring) < FEATURE_LEVEL_MAX; i++)
-        count += is_blocker(ring, i, texts[count], BLOCKER_BYTES);
     reply_map(reply, 3);
     reply_bulk_str(reply, "level");
     reply_int(reply, feature_level(ring));
     reply_bulk_str(reply, "supported");
-    reply_int(reply, FEATURE_LEVEL_MAX);
+    reply_int(reply, level);
     reply_bulk_str(reply, "blockers");
-    reply_array(reply, count);
-    for (i = 0; i < count; i++)
-        reply_bulk_str(reply, texts[i]);
-    mem_free(texts);
-}
-
-static bool
-is_down(const struct ring *ring, uint32_t index)
-{
-    struct member_view view;
-
-    return members_at(ring_members(ring), index, &view) &&
-           view.health != MEMBER_UP &&
-           !(ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE);
+    blockers = reply_defer(reply);
+    for (; feature_next_blocker(ring, level, false, &index, text); count++)
+        reply_bulk_str(reply, text);
+    reply_set_array(reply, blockers, count);
 }
 
 /* FORCE skips dead members: removing one needs the raise to happen first. */
@@ -70,20 +39,24 @@ static void
 raise_level(struct reply *reply, struct worker *worker, bool is_forced)
 {
     struct ring *ring = worker_ring(worker);
-    uint32_t total = members_count(ring_members(ring)), i;
-    char text[BLOCKER_BYTES];
+    bool is_below_floor =
+        floor_is_awaited(ring) && members_has_ring(ring_members(ring));
+    char text[FEATURE_BLOCKER_BYTES];
+    uint32_t index = 0;
 
-    if (atomic_load(&ring_shared(ring)->is_loading)) {
+    if (is_below_floor ? worker_is_reading(worker)
+                       : atomic_load(&ring_shared(ring)->is_loading)) {
         reply_error(reply, "LOADING this node is still starting; retry");
         return;
     }
-    for (i = 0; i < total && feature_level(ring) < FEATURE_LEVEL_MAX; i++) {
-        if (is_forced && is_down(ring, i)) continue;
-        if (!is_blocker(ring, i, text, sizeof(text))) continue;
+    if (feature_next_blocker(ring, next_level(ring), is_forced, &index, text)) {
         reply_errorf(reply, "ERR cannot raise the feature level: %s", text);
         return;
     }
-    feature_raise(ring, worker_env(worker)->wall_ms);
+    if (is_below_floor)
+        floor_force(ring);
+    else
+        feature_propose(ring, FEATURE_LEVEL_MAX);
     reply_ok(reply);
 }
 

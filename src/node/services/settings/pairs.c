@@ -1,5 +1,6 @@
 #include "node/services/settings/pairs.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 
 #include <string.h>
@@ -144,4 +145,16 @@ pairs_print(const struct pairs *pairs, struct buf *out)
         buf_must_add(out, pair->value.data, pair->value.size);
         buf_must_add(out, "\n", 1);
     }
+}
+
+uint64_t
+pairs_version_in(struct bytes text, struct bytes name)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    uint64_t version;
+
+    pairs_take(pairs, text);
+    version = pairs_version(pairs, name);
+    mem_free(pairs);
+    return version;
 }

@@ -27,6 +27,8 @@ struct pairs {
 
 /* The version of a name; 0: it is not there. */
 uint64_t pairs_version(const struct pairs *pairs, struct bytes name);
+/* The same in a text. */
+uint64_t pairs_version_in(struct bytes text, struct bytes name);
 /* The value of a name; empty if it is absent. */
 struct bytes pairs_value(const struct pairs *pairs, struct bytes name);
 /* By the rule above. What does not fit any more is left out; borrows. */

@@ -65,9 +65,6 @@ primaries_set(struct worker *worker, uint32_t number, bool is_off)
     const char *value = is_off ? "off" : "on";
     char name[LINE_NAME_BYTES];
 
-    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6))
-        return "ERR moving primaries needs feature level 6; upgrade all nodes, "
-               "then run 'kula-ctl upgrade finalize'";
     if (is_off && !has_successor(worker_ring(worker), number))
         return "ERR no other node can take over its primaries";
     if (!agreed_put(worker, line_name(worker_ring(worker), number, name),

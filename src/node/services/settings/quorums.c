@@ -3,14 +3,12 @@
 #include "config/derived.h"
 #include "coord/quorum.h"
 #include "node/services/service/api.h"
-#include "node/services/settings/state.h"
 #include "ring/majority.h"
 
 bool
 quorums_follow_n(const struct ring *ring, enum setting id)
 {
-    return ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N &&
-           settings_is_derived(ring_shared(ring)->settings, id);
+    return settings_is_derived(ring_shared(ring)->settings, id);
 }
 
 uint32_t
@@ -28,31 +26,26 @@ quorums_are_safe(const struct ring *ring, uint32_t copies)
     int64_t w = ring_setting(ring, SETTING_WRITE_QUORUM);
 
     if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
-    return (ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N && w > 1) ||
-           (ring_settings(ring)->defaults >= DEFAULTS_BY_MAJORITY &&
-            2 * w > copies);
+    return w > 1 || copies < 2;
 }
 
 static uint8_t
 derive(struct ring *ring, enum setting id)
 {
-    uint32_t majority = ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N &&
-                                ring_view(ring)->auto_copies == 0
-                            ? ring_majority(ring)
-                            : 0;
+    uint32_t majority =
+        ring_view(ring)->auto_copies == 0 ? ring_majority(ring) : 0;
 
     settings_derive(ring_shared(ring)->settings, id,
                     (int64_t)max_u64(majority, MAJORITY_LEAST));
     return (uint8_t)ring_setting(ring, id);
 }
 
-void
-quorums_apply_lease(struct ring *ring)
+static void
+apply_lease(struct ring *ring)
 {
     const struct cmd_shared *shared = ring_shared(ring);
-    bool is_on = shared->feature_level >= FEATURE_LEVEL_6 &&
-                 (settings_is_derived(shared->settings, SETTING_READ_QUORUM) ||
-                  ring_setting(ring, SETTING_READ_QUORUM) == 1);
+    bool is_on = settings_is_derived(shared->settings, SETTING_READ_QUORUM) ||
+                 ring_setting(ring, SETTING_READ_QUORUM) == 1;
 
     atomic_store(&ring_view(ring)->lease_ms,
                  is_on ? (uint32_t)ring_setting(ring, SETTING_READ_LEASE_MS)
@@ -62,8 +55,7 @@ quorums_apply_lease(struct ring *ring)
 bool
 quorums_need_majority(const struct ring *ring)
 {
-    return ring_setting(ring, SETTING_SLOPPY_QUORUM) == SLOPPY_MAJORITY &&
-           cmd_has_level(ring_shared(ring), FEATURE_LEVEL_12);
+    return ring_setting(ring, SETTING_SLOPPY_QUORUM) == SLOPPY_MAJORITY;
 }
 
 /* Whoever has asked for a number of copies still gets them. */
@@ -72,10 +64,7 @@ apply_sloppy(struct ring *ring)
 {
     const struct cmd_shared *shared = ring_shared(ring);
     int64_t value = ring_setting(ring, SETTING_SLOPPY_QUORUM);
-    uint8_t nodes =
-        shared->feature_level >= FEATURE_LEVEL_8 && value != SLOPPY_MAJORITY
-            ? (uint8_t)value
-            : 0;
+    uint8_t nodes = value != SLOPPY_MAJORITY ? (uint8_t)value : 0;
     bool has_r = !settings_is_derived(shared->settings, SETTING_READ_QUORUM);
     bool has_w = !settings_is_derived(shared->settings, SETTING_WRITE_QUORUM) ||
                  ring_setting(ring, SETTING_MIN_REPLICAS_TO_WRITE) >= nodes;
@@ -91,12 +80,10 @@ quorums_apply(struct ring *ring)
     struct ring_view *view = ring_view(ring);
     struct quorum quorum;
 
-    quorums_apply_lease(ring);
+    apply_lease(ring);
     apply_sloppy(ring);
     /* A majority of three voters would be only two copies. */
-    atomic_store(&view->three_is_majority,
-                 ring_shared(ring)->feature_level >= FEATURE_LEVEL_8 &&
-                     !view->is_spreading);
+    atomic_store(&view->three_is_majority, !view->is_spreading);
     atomic_store(&view->r_as_set, derive(ring, SETTING_READ_QUORUM));
     atomic_store(&view->w_as_set, derive(ring, SETTING_WRITE_QUORUM));
     quorum = quorum_resolve(view, (struct quorum){0}, (struct quorum){0});

@@ -20,7 +20,16 @@ struct agreed_values {
     char text[AGREED_COUNT][AGREED_BYTES];
 };
 
+/* The version of this line says which defaults a ring has. The previous release
+ * derives its quorums as this one does only from DEFAULTS_FOLLOW_N. */
+#define DEFAULTS_LINE "conditional-default"
+enum {
+    DEFAULTS_FOLLOW_N = 2,
+    DEFAULTS_SEARCH, /* also, `search auto` means yes */
+};
+
 struct feature_state {
+    _Atomic uint32_t level;                  /* 0 until it is first read */
     _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
     uint64_t settings_version; /* last read; under the ring lock */
 };
@@ -36,7 +45,7 @@ struct ring_settings {
         uint64_t version, hash;
     } applied[SETTING_COUNT];
     /* Worker 0. */
-    uint64_t defaults; /* enum quorum_defaults; written under the lock */
+    bool has_defaults; /* the line is published; written under the lock */
     struct agreed_values agreed; /* settings of the whole ring, as agreed */
     struct agreed_values own;    /* and as this node has them */
     uint64_t own_version;        /* settings_version() of `own` */

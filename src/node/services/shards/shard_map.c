@@ -76,34 +76,6 @@ place_anchors(uint16_t *masters, const struct shard_roster *roster,
     }
 }
 
-/* Release 0.5 gives a slot only to an owner that leads nothing. A node that
- * disagreed with it would redirect clients in a circle. */
-static void
-lend_slots(uint16_t *masters, const struct shard_roster *roster,
-           const struct ring_map *map)
-{
-    uint32_t count = ring_map_slot_count(map);
-    uint16_t held[RING_NUMBERS] = {0};
-
-    for (uint32_t slot = 0; slot < count; slot++)
-        held[masters[slot]]++;
-    for (uint32_t i = 0; i < roster->active_count; i++) {
-        uint16_t number = roster->active[i];
-        uint16_t shown = number == roster->self ? SHARD_SELF : number;
-
-        for (uint32_t step = 0; step < count && held[shown] == 0; step++) {
-            uint32_t slot = count - 1 - (number + step) % count;
-
-            if (held[masters[slot]] < 2 ||
-                !ring_list_owns(ring_map_list(map, slot), number))
-                continue;
-            held[masters[slot]]--;
-            masters[slot] = shown;
-            held[shown]++;
-        }
-    }
-}
-
 /* ---- replicas ---- */
 
 static struct shard_node *
@@ -148,9 +120,7 @@ find_replicas(const uint16_t *masters, const struct shard_roster *roster,
         uint32_t number =
             masters[slot] == SHARD_SELF ? roster->self : masters[slot];
 
-        if (roster->has_anchors && slot + number == count - 1 &&
-            master->replica_count > 0)
-            continue;
+        if (slot + number == count - 1 && master->replica_count > 0) continue;
         for (uint32_t i = 0; i < list->count; i++) {
             if (is_active(roster, list->owners[i]))
                 add_replica(master, node_of(roster, list->owners[i])->number);
@@ -223,14 +193,10 @@ shard_map_assign(const struct shard_roster *roster, const struct ring_map *map,
     for (uint32_t slot = 0; slot < count; slot++)
         masters[slot] =
             choose_master(roster, masters[slot], ring_map_list(map, slot));
-    if (roster->has_anchors) {
-        place_anchors(masters, roster, map);
-    } else {
-        lend_slots(masters, roster, map);
-    }
+    place_anchors(masters, roster, map);
     find_replicas(masters, roster, map);
     choose_followed(roster);
-    if (roster->has_anchors) recall_replicas(masters, roster, count);
+    recall_replicas(masters, roster, count);
 }
 
 bool

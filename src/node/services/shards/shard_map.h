@@ -30,7 +30,6 @@
 /* The nodes that have a cluster port. */
 struct shard_roster {
     uint32_t self;
-    bool has_anchors;         /* from feature level 8; for rules 4 and 6 */
     struct shard_node *nodes; /* this node first; each follows itself */
     uint32_t count;
     uint16_t active[RING_NUMBERS]; /* the usable ones that may be primaries */

@@ -10,7 +10,6 @@
  */
 #include "node/services/shards/shard_view.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/services/service/api.h"
@@ -33,7 +32,6 @@ enum {
 struct shard_view {
     struct shards shards;
     uint32_t ring_epoch;             /* as last seen */
-    bool has_anchors;                /* likewise */
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
     int64_t used_ms;                 /* by a client; 0: none to wait for */
     int64_t decline_ms;              /* until then, it declines slots */
@@ -58,8 +56,8 @@ state_of(const struct node *node)
 
 /* ---- nodes ---- */
 
-/* Release 0.4 ignores client-announce-address and cluster-announce-port here,
- * so neither applies by itself. */
+/* Without a replica port, client-announce-address and cluster-announce-port
+ * apply only together. */
 static struct member_cluster
 own_addresses(const struct cmd_shared *shared)
 {
@@ -69,7 +67,6 @@ own_addresses(const struct cmd_shared *shared)
         settings_int(settings, SETTING_CLUSTER_REPLICA_ANNOUNCE_PORT);
     struct member_cluster own = {0};
 
-    if (!cmd_has_level(shared, FEATURE_LEVEL_7)) return own;
     own.port = (uint16_t)settings_int(settings, SETTING_CLUSTER_ANNOUNCE_PORT);
     own.replica_port =
         (uint16_t)(replica != 0 && mapped != 0 ? mapped : replica);
@@ -193,8 +190,6 @@ roster_new(struct node *node)
         settings_text(node_shared(node)->settings, SETTING_AVAILABILITY_ZONE);
 
     roster->listed.count = 1;
-    roster->listed.has_anchors =
-        cmd_has_level(node_shared(node), FEATURE_LEVEL_8);
     if (node_ring(node) != NULL) {
         list_members(node_ring(node), roster, zone, &own);
     } else {
@@ -325,7 +320,7 @@ note_clients(struct shard_view *view, const struct roster *roster,
     if (!has_successor) view->used_ms = 0;
 }
 
-/* Clients must know two nodes, and an older release ignores the gossip. */
+/* Clients must know two nodes. */
 static bool
 may_decline(const struct node *node, const struct roster *roster)
 {
@@ -333,8 +328,7 @@ may_decline(const struct node *node, const struct roster *roster)
            ring_view_map(roster->view) == NULL ||
            (ring_view_health(roster->view, roster->listed.self) &
             PEER_PASSIVE) ||
-           (roster->listed.active_count >= 2 &&
-            cmd_has_level(node_shared(node), FEATURE_LEVEL_5));
+           roster->listed.active_count >= 2;
 }
 
 static bool
@@ -395,10 +389,9 @@ refresh(struct node *node, int64_t now_ms)
     note_clients(view, roster, now_ms);
     clear_reloaded(view, now_ms);
     if (epoch != view->ring_epoch ||
-        view->has_anchors != roster->listed.has_anchors ||
+
         !has_same_nodes(&view->shards.table, roster)) {
         view->ring_epoch = epoch;
-        view->has_anchors = roster->listed.has_anchors;
         assign_slots(view, roster, now_ms);
         publish_bitmaps(view, now_ms);
         publish_table(view, roster);

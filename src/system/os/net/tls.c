@@ -379,8 +379,8 @@ tls_update_keys_every(struct tls *tls, uint64_t bytes)
     tls->key_bytes_most = bytes;
 }
 
-/* The next write carries the update. It asks the peer for one too, because an
- * earlier release starts none. After a refusal, the next write tries again. */
+/* The next write carries the update. It asks the peer for one too.
+ * After a refusal, the next write tries again. */
 static void
 update_keys(struct tls *tls)
 {

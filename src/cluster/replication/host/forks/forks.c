@@ -493,8 +493,7 @@ needs_traces(void *context, uint32_t slot)
 
     if (set_view_acting(view) != RING_NOBODY)
         term = view->is_blind ? 0 : view->acting_term;
-    return sets->sloppy.limits.leaves_traces &&
-           !delivery_has_arrived(&sets->sloppy.hints, slot, term);
+    return !delivery_has_arrived(&sets->sloppy.hints, slot, term);
 }
 
 bool

@@ -1,15 +1,14 @@
-#include "system/server/upgrade.h"
+#include "system/server/upgrade/upgrade.h"
 
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "cluster/member/layout.h"
+#include "node/services/settings/floor.h"
 #include "node/storage/log.h"
 #include "system/os/disk/log_disk.h"
 #include "system/os/disk/small_file.h"
-#include "system/server/probe.h"
 #include "system/server/ring_setup.h"
-#include "system/server/seeds.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +18,8 @@
 /* Its text is LOAD_LOG or nothing. */
 #define MARKER "kula.upgrade"
 #define LOAD_LOG "load the commit log\n"
+
+enum { ORDERED_VERSION = 4 }; /* of the first kula.node with an ordered log */
 
 static int
 refuse(const char *why)
@@ -50,20 +51,30 @@ ignore_line(void *self, const char *line)
 }
 
 /* The table is never ticked, so it neither sends nor saves. With incarnation 0,
- * its own one follows that of the last run. */
+ * its own one follows that of the last run. ring_setup reports errors in these
+ * settings. */
 static struct members *
-read_members(struct member_config *config, const struct identity *identity)
+read_members(const struct settings *settings, const struct identity *identity)
 {
     static const struct member_effects effects = {.log = ignore_line};
-    struct buf saved = read_file(NODE_FILE_MEMBERS);
+    struct member_config *config = mem_must_zero(sizeof(*config));
+    struct buf saved = read_file(NODE_FILE_MEMBERS), text = {0};
     struct members *members = NULL;
 
+    (void)ring_setup_location(&config->facts, settings);
+    config->slot_count = SLOT_COUNT;
+    config->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
+    config->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
+    settings_show(settings, SETTING_REPLICAS, &text);
+    if (ring_replicas_parse(buf_bytes(&text), &config->replicas) != ERR_OK)
+        config->replicas = (struct ring_replicas){.count = 1};
     memcpy(config->self.bytes, identity->node_id, NODE_ID_BYTES);
     config->saved = buf_bytes(&saved);
     if (members_saved_is_whole(config->saved))
         members = members_new(config, &effects, 0, 0);
-    config->saved = bytes_of(NULL, 0);
+    buf_deinit(&text);
     buf_deinit(&saved);
+    mem_free(config);
     return members;
 }
 
@@ -128,101 +139,21 @@ was_log_kept_since(const struct settings *settings, uint64_t wall_ms)
 
 static void
 survey(struct upgrade *upgrade, const struct settings *settings,
-       const struct members *members)
+       const struct identity *identity)
 {
+    struct members *members = read_members(settings, identity);
+
+    if (members == NULL) return;
     upgrade->is_pending = true;
     upgrade->is_unhealthy =
         members_count(members) > 1 && !has_stopped_healthy(members);
     /* An incarnation is the wall time at which a run began. */
     upgrade->has_fresh_log =
         was_log_kept_since(settings, members_life(members).began);
-}
-
-/* ---- Step 1 ---- */
-
-/* `members` may be NULL. */
-static int
-check_peers(const struct settings *settings, const struct member_config *config,
-            const struct members *members, struct loops *loops)
-{
-    uint32_t rows = members != NULL ? members_count(members) : 0, count = 0;
-    struct probe_target *targets =
-        mem_must_array(NULL, rows + config->seed_count + 1, sizeof(*targets));
-    char *name = settings_text(settings, SETTING_RING_NAME);
-    const struct probe_target *old;
-    struct member_view view;
-    int err = ERR_OK;
-
-    for (uint32_t i = 0; i < rows && members_at(members, i, &view); i++) {
-        if (!view.is_self && view.health != MEMBER_REMOVED)
-            targets[count++] =
-                (struct probe_target){view.facts->host, view.facts->bus_port};
-    }
-    for (uint32_t i = 0; i < config->seed_count; i++)
-        targets[count++] =
-            (struct probe_target){config->seeds[i].host, config->seeds[i].port};
-    ring_setup_source(settings, loops);
-    old = probe_find_old(targets, count, name, loops);
-    if (old != NULL) {
-        log_line(LOG_LEVEL_WARNING,
-                 "cannot start: the node at %s:%u runs Kula 0.1, whose bus "
-                 "protocol differs. Nothing was changed. Start the old binary "
-                 "here again, stop the whole ring with 'kula-ctl upgrade "
-                 "prepare', and then start the new binary on every node. To "
-                 "avoid downtime, fill a new ring with 'kula-ctl import "
-                 "--follow'",
-                 old->host, (unsigned)old->port);
-        err = ERR_STATE;
-    }
-    mem_free(name);
-    mem_free(targets);
-    return err;
-}
-
-/* ring_setup reports errors in these settings. */
-static struct member_config *
-make_config(const struct settings *settings)
-{
-    struct member_config *config = mem_must_zero(sizeof(*config));
-    struct buf text = {0};
-    char why[256];
-
-    (void)ring_setup_location(&config->facts, settings);
-    config->slot_count = SLOT_COUNT;
-    config->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
-    config->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
-    settings_show(settings, SETTING_RING_SEEDS, &text);
-    if (text.used > 0 && seeds_parse(buf_bytes(&text), config, why) != ERR_OK)
-        config->seed_count = 0;
-    text.used = 0;
-    settings_show(settings, SETTING_REPLICAS, &text);
-    if (ring_replicas_parse(buf_bytes(&text), &config->replicas) != ERR_OK)
-        config->replicas = (struct ring_replicas){.count = 1};
-    buf_deinit(&text);
-    return config;
-}
-
-int
-upgrade_check(struct upgrade *upgrade, const struct settings *settings,
-              struct loops *loops)
-{
-    struct identity identity = {0};
-    bool exists = identity_peek(&identity);
-    struct member_config *config;
-    struct members *members;
-    int err;
-
-    if (exists && identity.version >= FEATURE_LEVEL_ORDERED) return ERR_OK;
-    config = make_config(settings);
-    members = exists ? read_members(config, &identity) : NULL;
-    err = check_peers(settings, config, members, loops);
-    if (members != NULL) survey(upgrade, settings, members);
     members_free(members);
-    mem_free(config);
-    return err;
 }
 
-/* ---- Steps 2 and 3 ---- */
+/* ---- Steps 1 and 2 ---- */
 
 static int
 convert(const struct upgrade *upgrade, const struct settings *settings,
@@ -245,7 +176,7 @@ convert(const struct upgrade *upgrade, const struct settings *settings,
                  "upgrade: this node has no record that the old ring stopped "
                  "healthy. The copies are merged, so a deleted key may return "
                  "if one owner missed the deletion");
-    return identity_set_version(identity, FEATURE_LEVEL_ORDERED, why) == ERR_OK
+    return identity_set_version(identity, ORDERED_VERSION, why) == ERR_OK
                ? ERR_OK
                : refuse(why);
 }
@@ -279,7 +210,8 @@ upgrade_begin(struct upgrade *upgrade, struct settings *settings,
     int err = ERR_OK;
 
     upgrade->dir_fd = identity->dir_fd;
-    if (identity->version < FEATURE_LEVEL_ORDERED) {
+    if (identity->version < ORDERED_VERSION) {
+        survey(upgrade, settings, identity);
         err = convert(upgrade, settings, identity);
         ring->stopped = bytes_of(NULL, 0);
     }
@@ -288,10 +220,10 @@ upgrade_begin(struct upgrade *upgrade, struct settings *settings,
     return err;
 }
 
-/* ---- Step 4 ---- */
+/* ---- Step 3 ---- */
 
-void
-upgrade_tick(struct upgrade *upgrade, struct node *node)
+static void
+finish_conversion(struct upgrade *upgrade, struct node *node)
 {
     struct log *log = atomic_load(&node_shared(node)->log);
 
@@ -313,4 +245,19 @@ upgrade_tick(struct upgrade *upgrade, struct node *node)
                  ": %s; remove it before the next start",
                  strerror(errno));
     }
+}
+
+bool
+upgrade_tick(struct upgrade *upgrade, struct node *node)
+{
+    const char *old_peer =
+        node_has_ring(node) ? floor_old_peer(node_ring(node)) : NULL;
+
+    finish_conversion(upgrade, node);
+    if (old_peer == NULL) return true;
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: the node at %s runs a release before 1.0. Stop "
+             "using this release here, and upgrade the ring to 1.0 first",
+             old_peer);
+    return false;
 }

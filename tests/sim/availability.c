@@ -15,12 +15,13 @@ enum {
 struct availability {
     struct sim *sim;
     struct verdict *verdict;
-    uint32_t nodes;
+    uint32_t nodes, slot_count;
     int64_t unserved_ms[SIM_NODES_MAX]; /* when that was last so */
     uint64_t losses[SIM_NODES_MAX];     /* that `holders` reflects */
     uint32_t full;                      /* the nodes with full disks, as bits */
     int64_t filled_ms; /* when one of them last filled, or started */
-    int64_t freed_ms;  /* when a running node's disk last got space; or 0 */
+    int64_t rests_until_ms[SIM_NODES_MAX]; /* its log, after a full disk */
+    int64_t *excused_until_ms; /* owned; by slot, for a need of such a log */
     uint32_t *holders; /* owned; by slot, the nodes that have its data */
 };
 
@@ -45,7 +46,9 @@ is_full(struct sim *sim, uint32_t node)
 {
     const struct disk *disk = sim_disk(sim, node);
 
-    return disk != NULL && disk->room_bytes == DISK_NO_ROOM;
+    return disk != NULL && (disk->room_bytes == DISK_NO_ROOM ||
+                            disk->errors[LOG_TASK_MAKE] != 0 ||
+                            disk->errors[LOG_TASK_SYNC] != 0);
 }
 
 static bool
@@ -179,6 +182,31 @@ is_served(const struct availability *availability,
                        network->layout->sets_before);
 }
 
+/* Note the slots for which `node` has no quorum without the resting logs. Once
+ * it has one, the primary needs time to hand over. */
+static void
+excuse_slots(struct availability *availability, const struct network *network,
+             uint32_t node, const struct ring_sets *table)
+{
+    int64_t now_ms = sim_now_ms(availability->sim), until_ms = 0;
+    uint32_t able = network->running & network->links[node];
+
+    for (uint32_t i = 0; i < availability->nodes; i++) {
+        if (now_ms >= availability->rests_until_ms[i]) continue;
+        able &= ~(1U << i);
+        if (availability->rests_until_ms[i] > until_ms)
+            until_ms = availability->rests_until_ms[i];
+    }
+    if (until_ms == 0 || table == NULL) return;
+    if (until_ms > now_ms + RECOVERY_MS) until_ms = now_ms + RECOVERY_MS;
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        if (!has_quorum(availability->sim, network,
+                        availability->holders[slot] & able,
+                        ring_sets_of_slot(table, slot)))
+            availability->excused_until_ms[slot] = until_ms;
+    }
+}
+
 static void
 look(struct availability *availability)
 {
@@ -189,15 +217,26 @@ look(struct availability *availability)
         update_holders(availability, network.layout,
                        (uint32_t)__builtin_ctz(left));
     for (uint32_t node = 0; node < availability->nodes; node++) {
-        if (!is_served(availability, &network, node))
-            availability->unserved_ms[node] = sim_now_ms(availability->sim);
-        if ((network.running >> node & 1) && is_full(availability->sim, node))
+        if (!(network.running >> node & 1)) continue;
+        if (is_full(availability->sim, node)) {
             full |= 1U << node;
+        } else if (availability->full >> node & 1) {
+            availability->rests_until_ms[node] =
+                sim_now_ms(availability->sim) + LOG_RECOVERY_MS;
+        }
     }
+    for (uint32_t node = 0; node < availability->nodes; node++) {
+        if (!is_served(availability, &network, node)) {
+            availability->unserved_ms[node] = sim_now_ms(availability->sim);
+            continue;
+        }
+        excuse_slots(availability, &network, node, network.layout->sets);
+        excuse_slots(availability, &network, node, network.layout->sets_before);
+    }
+    if (network.layout != NULL)
+        availability->slot_count = network.layout->slot_count;
     if (full & ~availability->full)
         availability->filled_ms = sim_now_ms(availability->sim);
-    if (availability->full & ~full & network.running)
-        availability->freed_ms = sim_now_ms(availability->sim);
     availability->full = full;
 }
 
@@ -221,6 +260,7 @@ availability_new(struct sim *sim, uint32_t nodes, struct verdict *verdict)
         .verdict = verdict,
         .nodes = nodes,
         .holders = mem_must_zero(SLOT_COUNT * sizeof(uint32_t)),
+        .excused_until_ms = mem_must_zero(SLOT_COUNT * sizeof(int64_t)),
     };
     for (uint32_t node = 0; node < nodes; node++) {
         availability->unserved_ms[node] = -RECOVERY_MS;
@@ -233,7 +273,9 @@ availability_new(struct sim *sim, uint32_t nodes, struct verdict *verdict)
 void
 availability_free(struct availability *availability)
 {
-    if (availability != NULL) mem_free(availability->holders);
+    if (availability == NULL) return;
+    mem_free(availability->holders);
+    mem_free(availability->excused_until_ms);
     mem_free(availability);
 }
 
@@ -242,6 +284,25 @@ begins(struct bytes reply, const char *with)
 {
     return reply.size >= strlen(with) &&
            memcmp(reply.data, with, strlen(with)) == 0;
+}
+
+static bool
+needs_resting_log(const struct availability *availability,
+                  const struct answered_command *command)
+{
+    uint32_t count =
+        command->key_count > 0 ? command->key_count : availability->slot_count;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t slot = command->key_count > 0
+                            ? slot_of(bytes_str(command->keys[i])) %
+                                  availability->slot_count
+                            : i;
+
+        if (command->sent_ms < availability->excused_until_ms[slot])
+            return true;
+    }
+    return false;
 }
 
 void
@@ -264,9 +325,7 @@ availability_judge(struct availability *availability,
     /* A primary refuses writes until it has handed over. */
     if (is_misconf && command->sent_ms < availability->filled_ms + RECOVERY_MS)
         return;
-    if (is_misconf && availability->freed_ms != 0 &&
-        command->sent_ms < availability->freed_ms + LOG_RECOVERY_MS)
-        return;
+    if (is_misconf && needs_resting_log(availability, command)) return;
     verdict_add(
         availability->verdict,
         "node %u reaches all quorums, but a %s of %lld got at %lld: %.*s",

@@ -5,7 +5,9 @@
  * commit and to elect. Those must be running, have their data, and be linked to
  * each other. Once a node has been served for some seconds, its clients must
  * get their replies, and no quorum error, whatever else fails. This needs the
- * ring's quorums. MISCONF counts as one, except just after a disk has filled.
+ * ring's quorums. MISCONF counts as one, except just after a disk has filled. A
+ * log rests for some seconds after its disk has recovered. MISCONF is then
+ * allowed only for slots that have no quorum without it.
  *
  * The injected faults decide that, not what the nodes believe: a ring that
  * fails to commit also calls itself unsettled. A member lacks its data only
@@ -18,7 +20,7 @@
 #include "sim/sim.h"
 
 /* The room_bytes of a disk that other files have filled. Its node counts in no
- * quorum, but must still serve its clients. */
+ * quorum, but must still serve its clients. So does one whose disk fails. */
 enum { DISK_NO_ROOM = 1 };
 
 struct availability;
@@ -29,6 +31,8 @@ struct answered_command {
     int64_t sent_ms;
     bool is_transaction; /* on several slots, and it cannot be split */
     struct bytes reply;  /* empty: its client has given up */
+    const char (*keys)[16];
+    uint32_t key_count; /* 0: it may need any slot */
 };
 
 struct availability *availability_new(struct sim *sim, uint32_t nodes,

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 enum { PENDING = 16, KEYS_PER_COMMAND = 4, PAD = 20 * 1024 };
+enum { PIPELINE_PATIENCES = 2 };
 
 struct pending {
     uint32_t first, count; /* items */
@@ -554,6 +555,27 @@ take_item(struct ring_client *client, struct item *item, struct bytes reply)
 }
 
 static void
+judge(const struct ring_client *client, const struct pending *pending,
+      struct bytes reply)
+{
+    const struct ring_clients_config *config = &client->all->config;
+    const struct item *items = config->history->items + pending->first;
+    char keys[KEYS_PER_COMMAND][16];
+
+    ASSERT(pending->count <= KEYS_PER_COMMAND);
+    for (uint32_t i = 0; i < pending->count; i++)
+        history_key(items[i].family, items[i].key, keys[i]);
+    availability_judge(
+        config->availability,
+        &(struct answered_command){.node = client->node,
+                                   .sent_ms = pending->sent_ms,
+                                   .is_transaction = pending->is_transaction,
+                                   .reply = reply,
+                                   .keys = (const char(*)[16])keys,
+                                   .key_count = pending->count});
+}
+
+static void
 take_reply(struct ring_client *client, struct bytes reply)
 {
     struct history *history = client->all->config.history;
@@ -562,10 +584,7 @@ take_reply(struct ring_client *client, struct bytes reply)
     uint32_t i;
 
     client->replied_ms = sim_now_ms(client->all->config.sim);
-    availability_judge(
-        client->all->config.availability,
-        &(struct answered_command){client->node, pending->sent_ms,
-                                   pending->is_transaction, reply});
+    judge(client, pending, reply);
     if (pending->ignored > 0) {
         pending->ignored--;
         return;
@@ -673,6 +692,19 @@ come_back(struct ring_client *client)
     if (config->has_quorums) ask_for_more(client);
 }
 
+/* A pipeline's command waits for those before it, but their delays must not add
+ * up without limit. */
+static bool
+is_overdue(const struct ring_client *client, int64_t now_ms)
+{
+    int64_t patience_ms = client->all->config.patience_ms;
+    int64_t waited_ms = now_ms - client->pending[client->first].sent_ms;
+
+    return waited_ms > (now_ms - client->replied_ms > patience_ms
+                            ? patience_ms
+                            : PIPELINE_PATIENCES * patience_ms);
+}
+
 static void
 think(void *context)
 {
@@ -687,14 +719,8 @@ think(void *context)
 
     if (client->was_closed) {
         give_up(client);
-    } else if (client->count > 0 &&
-               now_ms - oldest->sent_ms > config->patience_ms &&
-               now_ms - client->replied_ms > config->patience_ms) {
-        availability_judge(config->availability,
-                           &(struct answered_command){
-                               .node = client->node,
-                               .sent_ms = oldest->sent_ms,
-                               .is_transaction = oldest->is_transaction});
+    } else if (client->count > 0 && is_overdue(client, now_ms)) {
+        judge(client, oldest, bytes_of(NULL, 0));
         give_up(client);
     }
     if (client->all->is_stopping && client->count == 0) return;

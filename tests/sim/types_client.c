@@ -41,14 +41,19 @@ static void
 note_answer(struct types_clients *all, const struct types_request *request,
             struct bytes reply)
 {
+    const struct types_key *key = &all->history.keys[request->base.key];
     enum types_answer answer =
         types_take_reply(request, reply, sim_now_ms(all->config.sim));
 
-    availability_judge(all->config.availability,
-                       &(struct answered_command){
-                           request->base.node, request->base.invoked_ms,
-                           all->history.keys[request->base.key].is_split,
-                           reply});
+    availability_judge(
+        all->config.availability,
+        &(struct answered_command){
+            .node = request->base.node,
+            .sent_ms = request->base.invoked_ms,
+            .is_transaction = key->is_split,
+            .reply = reply,
+            .keys = key->names,
+            .key_count = request->is_flush ? 0 : ARRAY_LEN(key->names)});
     if (answer == ANSWER_DISK_FULL && all->config.has_full_disks)
         answer = ANSWER_UNAVAILABLE;
     if (answer == ANSWER_FINE ||

@@ -133,9 +133,11 @@ ending_of(const struct teller *teller, struct bytes reply)
     if (!begins(reply, "-"))
         return begins(reply, "*-1") ? ENDED_REFUSED : ENDED_DONE;
     availability_judge(bank->config.availability,
-                       &(struct answered_command){teller->node, teller->sent_ms,
-                                                  teller->job < JOB_PAIR_READ,
-                                                  reply});
+                       &(struct answered_command){
+                           .node = teller->node,
+                           .sent_ms = teller->sent_ms,
+                           .is_transaction = teller->job < JOB_PAIR_READ,
+                           .reply = reply});
     if (!bank->config.has_faults ||
         (!is_refused && !begins(reply, "-UNCERTAIN")))
         verdict_add(bank->verdict, "job %d at %lld ms: %.*s", teller->job,

@@ -13,7 +13,6 @@ enum {
     THINK_MS = 120,
     BUSY_KEYS = 40,
     HANG_MS = 60 * 1000,
-    DISK_RECOVERY_MS = 5500,
     QUIET_SEARCHES = 4, /* at each node */
     QUIET_CONN = 0,
 };
@@ -111,9 +110,8 @@ end_search(struct search_client *client, struct bytes *rest)
     client->call.answered_ms = wall_ms(all);
     if (!judge_search(all, &client->call, client->is_excused, reply, &why))
         fail_search(all, client->node, &client->call, &why);
-    if (client->sent_ms >= all->disks_work_ms)
-        availability_judge(all->availability, &(struct answered_command){
-                                                  .node = client->node,
+    availability_judge(all->availability,
+                       &(struct answered_command){.node = client->node,
                                                   .sent_ms = client->sent_ms,
                                                   .reply = reply});
     buf_deinit(&why);
@@ -251,18 +249,6 @@ has_to_reconnect(const struct search_client *client)
             roll(all, 20) == 0);
 }
 
-/* A node whose disk fails counts in no quorum. availability.h knows only of
- * disks that other files have filled. */
-static void
-watch_disk(struct search_clients *all, uint32_t node)
-{
-    const struct disk *disk = sim_disk(all->world->sim, node);
-
-    if (disk != NULL &&
-        (disk->errors[LOG_TASK_MAKE] != 0 || disk->errors[LOG_TASK_SYNC] != 0))
-        all->disks_work_ms = sim_now_ms(all->world->sim) + DISK_RECOVERY_MS;
-}
-
 static void
 step(void *context)
 {
@@ -272,7 +258,6 @@ step(void *context)
     int64_t think_ms = 1 + roll(all, roll(all, 8) ? THINK_MS : 8);
 
     sim_at(sim, sim_now_ms(sim) + think_ms, step, client);
-    watch_disk(all, client->node);
     if (client->conn != NULL && has_to_reconnect(client)) {
         sim_disconnect(sim, client->conn);
         client->conn = NULL;

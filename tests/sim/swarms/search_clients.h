@@ -45,7 +45,6 @@ struct search_clients {
     bool may_search, may_write;
     struct known_index indexes[MODEL_INDEXES];
     struct availability *availability;
-    int64_t disks_work_ms; /* from then on, after ordered_crash() broke some */
     struct verdict verdict;
     struct search_totals totals;
     struct search_client each[ORDERED_NODES_MAX * SEARCH_CLIENTS_EACH];

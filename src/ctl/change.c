@@ -4,7 +4,6 @@
  *
  *     plan -> confirm -> propose -> majority agrees -> data moves (--wait)
  */
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "ctl/progress.h"
 #include "ctl/table.h"
@@ -67,7 +66,6 @@ struct change {
 
 /* ---- output ---- */
 
-/* An older node reports no weights. */
 static void
 put_weight(struct table *table, const redisReply *node)
 {
@@ -193,18 +191,6 @@ print_outcome(const struct change *change)
 
 /* ---- steps ---- */
 
-/* An older release would answer REBALANCE with a syntax error. */
-static bool
-is_below_level_5(const struct ctl *ctl)
-{
-    redisReply *feature = peer_try(ctl, 1, (const char *[]){"KULA.FEATURE"});
-    bool is_below =
-        feature != NULL && value_int(feature, "level") < FEATURE_LEVEL_5;
-
-    freeReplyObject(feature);
-    return is_below;
-}
-
 /* The server refuses to drain a node that is silent but still counts as up.
  * Wait until that node answers again, or its failure is detected. */
 static void
@@ -242,10 +228,6 @@ make_plan(struct change *change, const struct syntax *syntax)
     change->command = words;
     if (!gather_run(&change->members, ctl, 0, NULL))
         return ctl_fail(ctl, change->members.code, "%s", change->members.error);
-    if (strcmp(syntax->verb, "rebalance") == 0 && is_below_level_5(ctl))
-        return ctl_fail(ctl, CTL_REFUSED,
-                        "rebalancing needs feature level 5; upgrade all "
-                        "nodes, then run 'kula-ctl upgrade finalize'");
     words[count++] = "KULA.TOPOLOGY";
     words[count++] = "PLAN";
     if (ctl->is_forced) words[count++] = "FORCE";

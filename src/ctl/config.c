@@ -75,18 +75,12 @@ ask_users(const struct ctl *ctl, const struct gather *gather)
     return users;
 }
 
-/* Likewise for sentinel-requirepass. Release 0.2 does not report the hash. */
+/* Likewise for sentinel-requirepass. */
 static const char *
-field_of(const struct gather *gather, enum setting id)
+field_of(enum setting id)
 {
-    bool has_hash = id == SETTING_SENTINEL_REQUIREPASS;
-
-    for (uint32_t i = 0; has_hash && i < gather->count; i++) {
-        const redisReply *all = gather->nodes[i].answer;
-
-        has_hash = all == NULL || value_find(all, SENTINEL_HASH) != NULL;
-    }
-    return has_hash ? SENTINEL_HASH : settings_name(id);
+    return id == SETTING_SENTINEL_REQUIREPASS ? SENTINEL_HASH
+                                              : settings_name(id);
 }
 
 static bool
@@ -257,12 +251,9 @@ report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
     bool is_ok;
 
     for (id = 0; id < SETTING_COUNT; id++) {
-        struct row row = {gather,
-                          id,
-                          settings_name(id),
-                          field_of(gather, id),
-                          NULL,
-                          id == SETTING_REQUIREPASS ? users : NULL};
+        struct row row = {
+            gather,       id,   settings_name(id),
+            field_of(id), NULL, id == SETTING_REQUIREPASS ? users : NULL};
         const redisReply *shared = value_find(ring, row.name);
 
         if (value_find(shared, "ring_value") != NULL)

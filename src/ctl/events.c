@@ -138,9 +138,7 @@ write_state(const redisReply *state, struct buf *out)
 
         table_put(&table, TABLE_PLAIN, "%s", value_text(signal, "name"));
         for (k = 0; k < ARRAY_LEN(fields); k++) {
-            if (value_find(signal, fields[k]) == NULL) {
-                table_put(&table, TABLE_PLAIN, "-"); /* release 0.2 */
-            } else if (k > 1 && value_int(signal, "high") == 0) {
+            if (k > 1 && value_int(signal, "high") == 0) {
                 table_put(&table, TABLE_PLAIN, "off");
             } else {
                 table_put(&table, TABLE_PLAIN, "%lld%s",

@@ -4,7 +4,6 @@
 #include "base/feature_level.h"
 #include "cluster/diagnosis/matcher.h"
 #include "ctl/gather.h"
-#include "ctl/upgrade_prepare.h"
 #include "ctl/wait.h"
 
 #include <stdio.h>
@@ -74,8 +73,7 @@ primaries_run(struct ctl *ctl)
     struct gather gather;
     int code;
 
-    if (ctl->is_dry_run || (!is_off && strcmp(action, "on") != 0))
-        return ctl_usage(ctl);
+    if (!is_off && strcmp(action, "on") != 0) return ctl_usage(ctl);
     if (gather_run(&gather, ctl, 0, NULL)) {
         struct gathered *node = gather_find(&gather, ctl, ctl->words[1]);
 
@@ -124,21 +122,9 @@ print_safety(const struct ctl *ctl, const struct gathered *node)
                          value_find(node->answer, "reasons"));
 }
 
-static bool
-lacks_permits(const struct gathered *node)
-{
-    return node->answer == NULL &&
-           strstr(node->error, "wrong number of arguments") != NULL;
-}
-
 static int
 report_no_answer(const struct ctl *ctl, const struct gathered *node)
 {
-    if (lacks_permits(node))
-        return ctl_fail(ctl, CTL_REFUSED,
-                        "node %lld runs a release without permits; use "
-                        "safe-to-stop without --reserve or --release",
-                        (long long)node->number);
     return ctl_fail(ctl, node->code, "node %lld: %s", (long long)node->number,
                     node->error);
 }
@@ -165,7 +151,6 @@ release_permit(const struct ctl *ctl, struct gathered *node)
     return CTL_OK;
 }
 
-/* An older release answers with an error, and cannot tell. */
 static bool
 has_bad_files(const struct ctl *ctl, struct gathered *node)
 {
@@ -242,7 +227,7 @@ check_safety(const struct ctl *ctl, struct gather *gather,
         if (node->answer == NULL) wait_explain(&due_ms, "%s", node->error);
         if (value_count(reasons) > 0 && value_at(reasons, 0)->str != NULL)
             wait_explain(&due_ms, "%s", value_at(reasons, 0)->str);
-    } while (!value_bool(node->answer, "safe") && !lacks_permits(node) &&
+    } while (!value_bool(node->answer, "safe") &&
              wait_pause(value_bool(node->answer, "pending") ? pending_ms
                                                             : deadline_ms));
     return node->answer != NULL ? print_safety(ctl, node)
@@ -362,8 +347,6 @@ upgrade_run(struct ctl *ctl)
     redisReply *state = NULL;
     int code;
 
-    if (ctl->word_count == 1 && !strcmp(action, "prepare"))
-        return upgrade_prepare_run(ctl);
     if (ctl->word_count > 1 || (!raises && strcmp(action, "status") != 0))
         return ctl_usage(ctl);
     code = peer_request(ctl, 1, words, &state);

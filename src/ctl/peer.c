@@ -112,9 +112,8 @@ static bool
 depends_on_view(int count, const char **words)
 {
     static const char *const commands[][2] = {
-        {"CLIENT", "LIST"}, {"CLIENT", "PAUSE"},  {"CLIENT", "UNPAUSE"},
-        {"CONFIG", "SET"},  {"INFO", "keyspace"}, {"SLOWLOG", "GET"},
-        {"ACL", "LOG"},
+        {"CLIENT", "LIST"}, {"CONFIG", "SET"}, {"INFO", "keyspace"},
+        {"SLOWLOG", "GET"}, {"ACL", "LOG"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(commands) && count > 1; i++) {

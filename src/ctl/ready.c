@@ -28,7 +28,6 @@ check_node(const struct ctl *ctl, char why[CTL_ERROR_MAX])
         problem =
             "the node reaches no quorum, or its peers cannot connect to it";
     } else if (bytes_equal(value_info(info, "ring_ready"), BYTES_LIT("0"))) {
-        /* Releases before 0.4 lack the field. */
         problem = "the node is catching up after its start, or is stopping";
     } else {
         code = CTL_OK;

@@ -256,21 +256,16 @@ def test_finish_needs_no_password_file(ring, fate):
     assert "kula-old" not in ring.read_text()
 
 
-@pytest.mark.parametrize("left", ["ring.old", "app.password", None])
-def test_finish_ends_a_rotation_without_records_or_says_why_not(ring, left):
-    """Release 0.9 wrote none, and ended password files with a newline."""
-    file = ring.with_name("app.password")
+@pytest.mark.parametrize("has_old_file", [True, False])
+def test_finish_refuses_a_rotation_without_records(ring, has_old_file):
     ctl("rekey shop app")
-    new = rule_of(file)
-    file.write_text(file.read_text() + "\n")
     ring.write_text(re.sub("# kula-.*\n", "", ring.read_text()))
-    for name in {"ring.old", "app.password"} - {left}:
-        ring.with_name(name).unlink()
-    ctl("adduser shop billing")
-    said = ctl("rekey shop --finish --force", 0 if left else 6)
-    assert ("does not record which are old" in said) == (not left)
-    rules = re.findall(r"#\w+", value(ring, "user app"))
-    assert rules[0 if left else 1:] == [new]
+    if not has_old_file:
+        ring.with_name("ring.old").unlink()
+    before = contents(ring.parent)
+    assert "does not record which are old" in ctl(
+        "rekey shop --finish --force", 6)
+    assert contents(ring.parent) == before
 
 
 def test_finish_spares_a_user_that_is_meant_to_have_two_passwords(ring):

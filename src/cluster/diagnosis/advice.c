@@ -32,7 +32,7 @@ is_same(struct datum one, struct datum other)
 {
     if (!datum_is(one, "kind", "failing") || datum_int(one, "slots") == 0)
         return datum_is(other, "text", datum_text(one, "text"));
-    return strcmp(reported_code_name(one), reported_code_name(other)) == 0 &&
+    return datum_is(other, "code", datum_text(one, "code")) &&
            datum_int(one, "slots") == datum_int(other, "slots") &&
            has_same_classes(one, other);
 }
@@ -154,7 +154,7 @@ put_finding(const struct verdict_input *input, const struct advice_sink *sink,
     }
     give(sink,
          (struct advice){.kind = kind,
-                         .code = reported_code_name(finding),
+                         .code = datum_text(finding, "code"),
                          .text = line,
                          .command = datum_text(finding, "command"),
                          .finding = finding.value},

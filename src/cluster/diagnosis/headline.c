@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/diagnosis/advice.h"
+#include "cluster/diagnosis/matcher.h"
 #include "cluster/diagnosis/reported.h"
 
 enum { NAMES_LISTED = 6 };

@@ -5,21 +5,10 @@
 struct reported
 reported_finding(struct datum finding)
 {
-    if (datum_is(finding, "code", ""))
-        return matcher_finding(datum_text(finding, "kind"),
-                               datum_text(finding, "text"),
-                               datum_int(finding, "slots"));
     return (struct reported){
         .code = finding_find(datum_text(finding, "code")),
         .summary = bytes_str(datum_text(finding, "summary")),
         .address = bytes_str(datum_text(finding, "address"))};
-}
-
-const char *
-reported_code_name(struct datum finding)
-{
-    if (!datum_is(finding, "code", "")) return datum_text(finding, "code");
-    return finding_name(reported_finding(finding).code);
 }
 
 bool
@@ -44,5 +33,5 @@ reported_refusal(struct datum status)
     for (enum refusal one = REFUSAL_MEMORY; one <= REFUSAL_OWNER; one++)
         if (datum_is(status, "refusal_code", finding_refusal_name(one)))
             return one;
-    return matcher_refusal(datum_text(status, "refuses_writes"));
+    return REFUSAL_NONE;
 }

@@ -12,6 +12,7 @@
 #include "cluster/diagnosis/verdict.h"
 
 #include "base/memory.h"
+#include "cluster/diagnosis/matcher.h"
 #include "cluster/diagnosis/reported.h"
 
 #include <stdio.h>
@@ -369,7 +370,7 @@ check_partial(struct judge *judge, const struct verdict_node *node)
     buf_deinit(&down);
 }
 
-/* What one node evicts for another would refuse. An older one does not say. */
+/* What one node evicts for another would refuse. */
 static void
 check_policy(struct judge *judge, const struct verdict_node *node)
 {

@@ -1,6 +1,5 @@
 #include "ctl/setup/old_passwords.h"
 
-#include "config/text_file.h"
 #include "ctl/setup/password.h"
 
 #define RECORD "kula-old-password"
@@ -64,45 +63,24 @@ divide(struct bytes text, const struct directive *user, struct buf *dropped,
     buf_deinit(&rules);
 }
 
+/* Return true if a user has several passwords, and ring.old, which is `before`,
+ * does not show that it had the last one already. */
 static bool
-is_in_password_file(const struct ring_edit *edit, const char *user,
-                    const char *rule)
-{
-    char name[PATH_MAX], found[PASSWORD_RULE_ROOM] = "";
-    struct buf text = {0};
-
-    if (folder_read(&edit->folder, ring_edit_file_of(bytes_str(user), "", name),
-                    &text))
-        password_rule(text_file_trim(buf_bytes(&text)), found);
-    buf_deinit(&text);
-    return strcmp(found, rule) == 0;
-}
-
-/* Write the records that release 0.9 did not. `before` is its ring.old. */
-static void
-infer(struct old_passwords *old, const struct ring_edit *edit,
-      const struct directive *user, struct bytes before)
+may_hide_rotation(const struct directive *user, struct bytes before)
 {
     struct buf rules = {0}, former = {0};
     struct directive line;
+    bool may;
 
     password_list(user->line, &rules);
     if (directive_find_user(before, user->first, &line))
         password_list(line.line, &former);
-    if (rules.used > PASSWORD_RULE_ROOM) {
-        struct bytes others =
-            bytes_of(rules.data, rules.used - PASSWORD_RULE_ROOM);
-        const char *last = rules.data + others.size;
-
-        if (former.used > 0 ? !password_is_listed(buf_bytes(&former), last)
-                            : is_in_password_file(edit, user->first, last)) {
-            put_records(user->first, others, &old->records);
-        } else if (former.used == 0) {
-            memcpy(old->unknown, user->first, sizeof(old->unknown));
-        }
-    }
+    may = rules.used > PASSWORD_RULE_ROOM &&
+          !password_is_listed(buf_bytes(&former),
+                              rules.data + rules.used - PASSWORD_RULE_ROOM);
     buf_deinit(&rules);
     buf_deinit(&former);
+    return may;
 }
 
 /* Return true if the records name a password that can be dropped. */
@@ -134,10 +112,10 @@ old_passwords_find(struct old_passwords *old, const struct ring_edit *edit)
     if (list_kept(old, edit)) return;
     (void)folder_read(&edit->folder, RING_FILE FOLDER_OLD, &before);
     for (rest = ring_edit_text(edit); directive_next(&rest, &line);) {
-        if (directive_is_user(&line) && ring_edit_can_have_file(line.first))
-            infer(old, edit, &line, buf_bytes(&before));
+        if (directive_is_user(&line) && ring_edit_can_have_file(line.first) &&
+            may_hide_rotation(&line, buf_bytes(&before)))
+            memcpy(old->unknown, line.first, sizeof(old->unknown));
     }
-    (void)list_kept(old, edit);
     buf_deinit(&before);
 }
 

@@ -4,9 +4,6 @@
  * A rotation records each of them in a comment above the user's line:
  *
  *     # kula-old-password app 5e884898...
- *
- * Release 0.9 wrote no such record, but put the new password last. Its rotation
- * shows in ring.old, which lacks that password, or in USER.password.
  */
 #ifndef CTL_SETUP_OLD_PASSWORDS_H
 #define CTL_SETUP_OLD_PASSWORDS_H
@@ -14,11 +11,11 @@
 #include "ctl/setup/ring_edit.h"
 
 struct old_passwords {
-    struct buf records; /* the comments, also for a rotation by 0.9 */
+    struct buf records; /* the comments */
     /* What stays to the users that lose a password, as password_list() has it.
      */
     struct buf kept;
-    /* A user whose rotation may be unfinished, but has left no trace; or "". */
+    /* A user whose rotation may be unfinished, but has no records; or "". */
     char unknown[DIRECTIVE_WORD_ROOM];
 };
 

@@ -149,10 +149,9 @@ finish(struct rekey *rekey)
     if (rekey->old.unknown[0] != '\0')
         return ctl_fail(rekey->ctl, CTL_NO_FILE,
                         "nothing changed: the user %s has several passwords, "
-                        "and %s does not record which are old. Put back "
-                        "ring.old or the new %s.password, or delete the old "
-                        "ones from the user's line",
-                        rekey->old.unknown, edit->path, rekey->old.unknown);
+                        "and %s does not record which are old. Delete "
+                        "the old ones from the user's line",
+                        rekey->old.unknown, edit->path);
     if (!is_unfinished(rekey)) {
         buf_must_printf(&rekey->outcome.done, "%s holds nothing old.\n",
                         folder->path);

@@ -1,8 +1,6 @@
 /*
  * The verb status: ask every node, and print the verdict of diagnosis/.
  */
-#include "ctl/status/status.h"
-
 #include "base/memory.h"
 #include "cluster/diagnosis/headline.h"
 #include "cluster/diagnosis/reported.h"
@@ -20,7 +18,7 @@ struct status {
     const struct ctl *ctl;
     struct ctl detour; /* what `ctl` points to, if the contacted node loads */
     struct gather gather;
-    redisReply *topology, *feature; /* owned; NULL from an older node */
+    redisReply *topology, *feature; /* owned; NULL if it did not answer */
     struct verdict_input input;     /* owns its array of nodes */
     struct verdict verdict;
     struct headline headline;
@@ -520,17 +518,6 @@ copy_first_problem(const struct status *status, char first[CTL_ERROR_MAX])
     (void)snprintf(first, CTL_ERROR_MAX, "%s",
                    text.used > 1 ? text.data : status->gather.error);
     buf_deinit(&text);
-}
-
-bool
-status_is_healthy(const struct ctl *ctl, char first[CTL_ERROR_MAX])
-{
-    struct status status;
-    int code = look(&status, ctl);
-
-    copy_first_problem(&status, first);
-    status_deinit(&status);
-    return code == CTL_OK;
 }
 
 /* A password will not become right by waiting. */

@@ -14,7 +14,7 @@ struct status_ring_files {
     struct buf warning;
 };
 
-/* A node without a ring file, or of release 0.9, has no digest to compare. */
+/* A node without a ring file has no digest to compare. */
 struct status_ring_files status_ring_files_check(const struct gather *gather,
                                                  const struct ctl *ctl);
 void status_ring_files_deinit(struct status_ring_files *files);

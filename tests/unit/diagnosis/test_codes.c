@@ -1,14 +1,9 @@
 /*
- * The status decides by codes, and understands the texts of release 0.9.
+ * The status decides by codes, never by texts.
  */
-#include "cluster/diagnosis/matcher.h"
+#include "cluster/diagnosis/finding.h"
 #include "support/case.h"
 #include "system/admin/health.h"
-
-#define TLS_OF_0_9(detail)                                                     \
-    "Cannot connect to node 2 at [::1]:16380: TLS fails (" detail              \
-    "). Both nodes need the same tls-cluster, and valid certificates from a "  \
-    "CA that the other one trusts."
 
 /* Return the console's overview when node 2 is down, and node 1 reports this
  * finding, which is consumed. */
@@ -43,12 +38,6 @@ says(json_t *finding, const char *field, const char *part)
 }
 
 static json_t *
-uncoded(const char *kind, const char *text)
-{
-    return json_pack("{s:s,s:s,s:i}", "kind", kind, "text", text, "slots", 1);
-}
-
-static json_t *
 coded(enum finding_code code, const char *text)
 {
     return json_pack("{s:s,s:s,s:s,s:s,s:s}", "kind", finding_kind(code),
@@ -58,7 +47,7 @@ coded(enum finding_code code, const char *text)
 
 CASE(codes, no_wording_makes_the_status_advise_removing_a_running_node)
 {
-    const char *misleading = TLS_OF_0_9("certificate has expired");
+    const char *misleading = "TLS fails (certificate has expired).";
 
     cr_assert(!says(coded(FINDING_PEER_CERTIFICATE, "Reworded."), "problems",
                     "--force"));
@@ -82,31 +71,10 @@ CASE(codes, the_headline_is_chosen_by_code)
 
 CASE(codes, a_newer_release_keeps_its_code)
 {
-    json_t *finding = uncoded("setup", "Something new.");
+    json_t *finding = coded(FINDING_LINE_REFUSED, "Something new.");
 
     json_object_set_new(finding, "code", json_string("not-yet-invented"));
     cr_assert(says(finding, "findings", "not-yet-invented"));
-}
-
-CASE(codes, the_texts_of_release_0_9_still_decide)
-{
-    cr_assert(!says(uncoded("setup", TLS_OF_0_9("certificate has expired")),
-                    "problems", "--force"));
-    cr_assert(says(uncoded("setup", TLS_OF_0_9("the connection was closed")),
-                   "problems", "--force"));
-    cr_assert(says(
-        uncoded("working",
-                "No command fails, but all keys have an unreachable copy."),
-        "headline", "no command fails; "));
-    cr_assert(
-        says(uncoded("full", "Writes that add data can fail on all keys, "
-                             "because a has reached maxmemory. Delete keys."),
-             "headline", "writes that add data can fail on all keys; "));
-    cr_assert(says(uncoded("unusable", "It is so, because of that. Do this."),
-                   "reason", ": It is so, because of that\""));
-    cr_assert(matcher_refusal("another owner is full") == REFUSAL_OWNER);
-    cr_assert(matcher_refusal("disk-max-bytes") == REFUSAL_TIER);
-    cr_assert(matcher_refusal("Input/output error") == REFUSAL_DISK);
 }
 
 CASE(codes, a_refusal_is_judged_by_its_code)
@@ -154,32 +122,19 @@ CASE(codes, one_outage_in_two_wordings_is_one_line)
 {
     const char *old = "Reads fail on all keys.";
 
-    cr_assert_eq(count_merged(failing(coded(FINDING_COMMANDS_FAIL, "Reworded."),
-                                      "reads"),
-                              failing(uncoded("failing", old), "reads")),
-                 1);
-    cr_assert_eq(count_merged(failing(coded(FINDING_COMMANDS_FAIL, "Reworded."),
-                                      "blind-writes"),
-                              failing(uncoded("failing", old), "reads")),
-                 2);
+    cr_assert_eq(
+        count_merged(
+            failing(coded(FINDING_COMMANDS_FAIL, "Reworded."), "reads"),
+            failing(coded(FINDING_COMMANDS_FAIL, old), "reads")),
+        1);
+    cr_assert_eq(
+        count_merged(
+            failing(coded(FINDING_COMMANDS_FAIL, "Reworded."), "blind-writes"),
+            failing(coded(FINDING_COMMANDS_FAIL, old), "reads")),
+        2);
     cr_assert_eq(count_merged(coded(FINDING_LINE_REFUSED, "One line."),
                               coded(FINDING_LINE_REFUSED, "Another line.")),
                  2);
-}
-
-CASE(codes, the_matcher_stays_within_a_text_that_is_cut_off)
-{
-    char text[] = TLS_OF_0_9("certificate has expired");
-
-    for (size_t size = sizeof(text); size-- > 0;) {
-        struct reported reported;
-
-        text[size] = '\0';
-        reported = matcher_finding("setup", text, 0);
-        cr_assert(reported.summary.size <= size);
-        cr_assert(reported.address.size == 0 ||
-                  reported.address.data + reported.address.size <= text + size);
-    }
 }
 
 CASE(codes, each_has_a_name_of_its_own)

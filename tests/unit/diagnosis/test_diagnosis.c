@@ -63,8 +63,10 @@ take(void *self, const struct finding *finding)
     if (bed->findings == NULL) return;
     json_array_append_new(
         bed->findings,
-        json_pack("{s:s,s:s,s:i}", "kind", finding_kind(finding->code), "text",
-                  finding->text, "slots", (int)finding->slots));
+        json_pack("{s:s,s:s,s:s,s:s%,s:i}", "kind", finding_kind(finding->code),
+                  "code", finding_name(finding->code), "text", finding->text,
+                  "summary", finding->text, finding->summary_size, "slots",
+                  (int)finding->slots));
 }
 
 static const char *

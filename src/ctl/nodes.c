@@ -296,11 +296,8 @@ static const struct field repair_fields[] = {
     {"keys_sent", FIELD_INT},         {"keys_received", FIELD_INT},
     {"bytes_sent", FIELD_INT},        {"waiting_settle", FIELD_INT},
     {"waiting_tenure", FIELD_INT},    {"repaired_keys", FIELD_INT},
-    {"repair_bytes", FIELD_INT},      {"read_repairs", FIELD_INT},
-    {"conflicts", FIELD_INT},         {"short_tenures", FIELD_INT},
-    {"short_settles", FIELD_INT},     {"tenures_taken", FIELD_INT},
-    {"tenures_lost", FIELD_INT},      {"stale_writes", FIELD_INT},
-    {"record_bytes", FIELD_INT},
+    {"repair_bytes", FIELD_INT},      {"conflicts", FIELD_INT},
+    {"tenures_taken", FIELD_INT},     {"record_bytes", FIELD_INT},
 };
 
 static void
@@ -343,10 +340,6 @@ put_repair_row(const struct gathered *node, struct table *table)
 {
     const redisReply *answer = node->answer;
     int64_t ago_ms = value_int(answer, "last_round_ago_ms");
-    /* Release 0.6 has only the total, which includes the digests. */
-    const char *bytes = value_find(answer, "record_bytes") != NULL
-                            ? "record_bytes"
-                            : "repair_bytes";
 
     table_put(table, TABLE_PLAIN, "%lld", (long long)node->number);
     table_put(table, TABLE_PLAIN, "%s", node->address);
@@ -359,7 +352,7 @@ put_repair_row(const struct gathered *node, struct table *table)
     table_put(table, TABLE_PLAIN, "%lld",
               (long long)value_int(answer, "repaired_keys"));
     table_put(table, TABLE_PLAIN, "%s",
-              table_size(value_int(answer, bytes)).text);
+              table_size(value_int(answer, "record_bytes")).text);
     table_put(table, TABLE_PLAIN, "%lld",
               (long long)value_int(answer, "waiting_settle"));
     table_put(table, TABLE_PLAIN, "%lld",

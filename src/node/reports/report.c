@@ -541,17 +541,12 @@ put_hints(struct report *report)
 static void
 put_repair(struct report *report)
 {
-    /* Of mechanisms that earlier releases had. */
-    static const char *const retired[] = {"read_repairs", "short_tenures",
-                                          "short_settles", "tenures_lost",
-                                          "stale_writes"};
     const struct sets_status *status = report->status;
     int64_t ago_ms = report->call->env->now_ms - status->last_round_ms;
     struct store_ring_stats stats;
-    uint32_t i;
 
     store_ring_stats(report->call->store, &stats);
-    reply_map(report->reply, 15 + ARRAY_LEN(retired));
+    reply_map(report->reply, 15);
     put_bool(report, "comparing", report->totals.is_repairing);
     put_int(report, "rounds", status->rounds);
     admin_pair_int(report->reply, "last_round_ago_ms",
@@ -566,8 +561,6 @@ put_repair(struct report *report)
     put_int(report, "repair_bytes", status->sent_bytes);
     put_int(report, "record_bytes", status->repair.record_bytes);
     put_int(report, "tenures_taken", status->elections);
-    for (i = 0; i < ARRAY_LEN(retired); i++)
-        put_int(report, retired[i], 0);
     put_int(report, "conflicts", stats.conflicts);
     reply_bulk_str(report->reply, "dirty");
     put_peers(report, false);

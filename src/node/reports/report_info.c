@@ -153,12 +153,7 @@ info_locality(struct report *report)
 static void
 info_sets(struct report *report)
 {
-    /* Of mechanisms that earlier releases had. */
-    static const char *const retired[] = {"fetches",      "read_repairs",
-                                          "loans",        "hedged_wins",
-                                          "stale_writes", "short_tenures"};
     const struct sets_status *status = report->status;
-    uint32_t i;
 
     line(report, "replica_sets", status->count);
     line(report, "replica_sets_led", status->led);
@@ -166,7 +161,6 @@ info_sets(struct report *report)
     line(report, "replica_set_locked_usec",
          (uint64_t)((double)status->locked_ticks / ticks_per_us));
     line(report, "replica_set_takeovers", status->takeovers);
-    line(report, "replica_set_helped_lanes", 0); /* for old dashboards */
     line(report, "replica_set_repairs", status->repairs);
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
     line(report, "transactions_prepared", report->totals.prepares.count);
@@ -183,8 +177,6 @@ info_sets(struct report *report)
     line(report, "repair_keys", report_repaired_keys(status));
     line(report, "repair_bytes", status->sent_bytes);
     line(report, "repair_record_bytes", status->repair.record_bytes);
-    for (i = 0; i < ARRAY_LEN(retired); i++)
-        line(report, retired[i], 0);
 }
 
 static void

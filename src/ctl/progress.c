@@ -36,6 +36,15 @@ eta_of(const redisReply *job)
     return rate > 0 && left > 0 ? left / rate + 1 : -1;
 }
 
+/* Such a node knows of no change, so its idleness means nothing. A node that
+ * restarts without its directory gets there in the middle of a change. */
+static bool
+lacks_ring(const struct progress *progress)
+{
+    return value_bool(progress->gather.status, "loading") &&
+           value_int(progress->topology, "epoch") == 0;
+}
+
 bool
 progress_is_busy(const struct progress *progress)
 {
@@ -43,7 +52,7 @@ progress_is_busy(const struct progress *progress)
 
     for (i = 0; i < progress->gather.count; i++)
         if (is_running(progress->gather.nodes[i].answer)) return true;
-    return value_bool(progress->topology, "busy");
+    return value_bool(progress->topology, "busy") || lacks_ring(progress);
 }
 
 static void
@@ -89,6 +98,8 @@ progress_write(const struct progress *progress, bool has_bars, struct buf *out)
 
     if (!progress_is_busy(progress))
         buf_must_printf(out, "No transfers are running.\n");
+    if (lacks_ring(progress))
+        buf_must_printf(out, "The contacted node has not found its ring.\n");
     if (value_bool(progress->topology, "busy")) {
         buf_must_printf(
             out, "%s: %lld slot copies left\n",

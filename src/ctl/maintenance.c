@@ -151,11 +151,20 @@ release_permit(const struct ctl *ctl, struct gathered *node)
     return CTL_OK;
 }
 
-static bool
-has_bad_files(const struct ctl *ctl, struct gathered *node)
+/* Return CTL_OK if the node says that it could restart with its files. */
+static int
+check_files(const struct ctl *ctl, struct gathered *node, int64_t deadline_ms)
 {
-    gather_ask(node, ctl, 2, (const char *[]){"KULA.SAFETOSTOP", "FILES"});
-    return node->answer != NULL && !value_bool(node->answer, "safe");
+    for (int64_t due_ms = 0;;) {
+        gather_ask(node, ctl, 2, (const char *[]){"KULA.SAFETOSTOP", "FILES"});
+        if (node->answer != NULL) break;
+        wait_explain(&due_ms, "%s", node->error);
+        if (!wait_pause(deadline_ms)) return report_no_answer(ctl, node);
+    }
+    if (value_bool(node->answer, "safe")) return CTL_OK;
+    /* Waiting repairs no file, and the node must not take the permit. */
+    (void)print_safety(ctl, node);
+    return CTL_NEGATIVE;
 }
 
 /* A node that serves only TLS shows the expiry by failing the handshake. */
@@ -211,13 +220,10 @@ check_safety(const struct ctl *ctl, struct gather *gather,
     int64_t pending_ms = deadline_ms + ctl->timeout_ms, due_ms = 0;
     char seconds[24];
     const char *words[] = {"KULA.SAFETOSTOP", "RESERVE", seconds};
+    int code = ctl->is_forced ? CTL_OK : check_files(ctl, node, deadline_ms);
 
     (void)snprintf(seconds, sizeof(seconds), "%lld", (long long)ctl->reserve_s);
-    /* Waiting repairs no file, and the node must not take the permit. */
-    if (!ctl->is_forced && has_bad_files(ctl, node)) {
-        (void)print_safety(ctl, node);
-        return CTL_NEGATIVE;
-    }
+    if (code != CTL_OK) return code;
     if (refuse_for_peers(ctl, gather, node)) return CTL_NEGATIVE;
     do {
         const redisReply *reasons;
@@ -290,9 +296,9 @@ print_level(const struct ctl *ctl, const redisReply *state, bool is_ok)
     ctl_print(&out);
 }
 
-/* Wait until every node that answers has the level that it supports. */
+/* Wait until every node that answers has the level. */
 static int
-await_level(const struct ctl *ctl)
+await_level(const struct ctl *ctl, int64_t level)
 {
     int64_t deadline_ms = wait_now_ms() + ctl->timeout_ms;
 
@@ -305,8 +311,7 @@ await_level(const struct ctl *ctl)
         for (i = 0; i < gather.count; i++) {
             const redisReply *state = gather.nodes[i].answer;
 
-            is_raised &=
-                value_int(state, "level") >= value_int(state, "supported");
+            is_raised &= state == NULL || value_int(state, "level") >= level;
         }
         gather_deinit(&gather);
         if (is_raised) return CTL_OK;
@@ -338,11 +343,41 @@ take_newer_state(const struct ctl *ctl, redisReply **state)
     return value_int(*state, "supported") > supported;
 }
 
+/* Raise the level to the one that `state` offers. */
+static int
+raise_level(const struct ctl *ctl, const redisReply *state)
+{
+    const char *words[] = {"KULA.FEATURE", "RAISE", "FORCE"};
+    const redisReply *blockers = value_find(state, "blockers");
+    int64_t level = value_int(state, "supported");
+    redisReply *latest = NULL;
+    struct buf skipped = {0};
+    int code;
+
+    gather_put_strings(blockers, &skipped);
+    if (skipped.used > 0)
+        fprintf(stderr,
+                "Warning: --force skips members that are down. Make sure that "
+                "they are stopped:\none that is only cut off can lose "
+                "writes.\n%.*s",
+                (int)skipped.used, skipped.data);
+    buf_deinit(&skipped);
+    code = ctl_confirm(ctl, "Raise the feature level? Older versions can "
+                            "then no longer run in this ring.");
+    /* A ring may reach the floor by itself while the operator reads. RAISE
+     * would then go one level further, which ends the way back. */
+    if (code == CTL_OK) code = peer_request(ctl, 1, words, &latest);
+    if (code == CTL_OK && value_int(latest, "level") < level)
+        code = peer_request(ctl, ctl->is_forced ? 3 : 2, words, NULL);
+    freeReplyObject(latest);
+    return code == CTL_OK ? await_level(ctl, level) : code;
+}
+
 int
 upgrade_run(struct ctl *ctl)
 {
     const char *action = ctl->word_count > 0 ? ctl->words[0] : "status";
-    const char *words[] = {"KULA.FEATURE", "RAISE", "FORCE"};
+    const char *words[] = {"KULA.FEATURE"};
     bool raises = !strcmp(action, "finalize"), is_old, is_blocked;
     redisReply *state = NULL;
     int code;
@@ -355,14 +390,11 @@ upgrade_run(struct ctl *ctl)
     is_blocked = raises && (is_old || !ctl->is_forced) &&
                  value_count(value_find(state, "blockers")) > 0;
     if (raises && !is_blocked && !ctl->is_dry_run) {
+        code = raise_level(ctl, state);
         freeReplyObject(state);
         state = NULL;
-        code = ctl_confirm(ctl, "Raise the feature level? Older versions can "
-                                "then no longer run in this ring.");
-        if (code == CTL_OK)
-            code = peer_request(ctl, ctl->is_forced ? 3 : 2, words, NULL);
-        if (code == CTL_OK) code = await_level(ctl);
         if (code == CTL_OK) code = peer_request(ctl, 1, words, &state);
+        if (code == CTL_OK) (void)take_newer_state(ctl, &state);
     }
     if (code == CTL_OK) print_level(ctl, state, !is_blocked);
     freeReplyObject(state);

@@ -57,6 +57,11 @@ reject(struct cmd_call *call, const char *message)
     if (call->spec != NULL && call->spec->route == CMD_ROUTE_BATCH &&
         (call->client->flags & CLIENT_PROXY))
         return;
+    /* The admin port only tests its user's rights; no client gets an error. */
+    if (call->client->id == 0 && !(call->client->flags & CLIENT_PROXY)) {
+        reply_error(call->reply, text);
+        return;
+    }
     multi_taint(call->client);
     if (call->spec != NULL) {
         atomic_fetch_add_explicit(&env->stats[call->spec->index].rejected, 1,

@@ -191,7 +191,11 @@ def test_beyond_loopback_needs_the_password(start_admin):
     # AUTH accepts any password while none is set.
     assert admin.status("/metrics", basic("default", "any")) == 403
     admin.node.call("CONFIG", "SET", "requirepass", PASSWORD)
-    for path in ("/", "/main.js", "/metrics", "/api/v1/info", "/unknown"):
+    for path in ("/", "/main.js"):  # the sign-in form
+        assert admin.status(path) == 200
+        assert admin.status(path, basic("default", "outdated")) == 200
+    for path in ("/api/v1/", "/api/v1/history", "/metrics", "/api/v1/info",
+                 "/unknown"):
         response = admin.request(path)
         assert response.status == 401
         assert response.getheader("WWW-Authenticate").startswith("Basic ")
@@ -237,12 +241,22 @@ def test_loopback_hides_only_users_data(start_admin):
         response = admin.request(path)
         assert response.status == 401
         assert response.getheader("WWW-Authenticate").startswith("Basic ")
-        assert admin.status(path, {"X-Requested-With": "fetch"}) == 403
+        unprompted = admin.request(path, {"X-Requested-With": "fetch"})
+        assert unprompted.status == 401
+        assert unprompted.getheader("WWW-Authenticate").startswith("Bearer ")
         assert json.loads(response.body)["error"].startswith("NOAUTH")
         assert admin.status(path, basic("default", PASSWORD)) == 200
     assert admin.status("/metrics", basic("default", "wrong")) == 401
-    assert admin.status("/login") == 401
-    assert admin.status("/login", basic("default", PASSWORD)) == 303
+    admin.node.client(password=PASSWORD).execute_command(
+        "ACL SETUSER nobody on >pw")
+    # Its refusals are no replies to clients.
+    before = admin.api("info")["info"]
+    assert admin.status("/api/v1/slowlog") == 401
+    assert admin.status("/metrics", basic("nobody", "pw")) == 403
+    after = admin.api("info")["info"]
+    assert after["errorstats"] == before["errorstats"]
+    assert after["stats"]["total_error_replies"] == \
+        before["stats"]["total_error_replies"]
 
 
 @pytest.mark.sanitize

@@ -3,6 +3,7 @@
 KULA_SCREENSHOTS=FOLDER saves the page in both colour schemes and two widths.
 """
 
+import json
 import os
 import re
 import shutil
@@ -16,10 +17,29 @@ import redis
 from admin_port import AdminPort, start_with_admin
 from harness import wait_for
 from ports import free_port
+from production_ring import production_ring
 from test_long_load import fill, load_slowly
 
 pytestmark = pytest.mark.full
 HOSTILE = "<img src=x onerror=document.title='owned'></code><b>&amp;#?"
+TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
+# Those whose contrast is below WCAG's 4.5 to 1.
+FAINT_BADGES = """
+    const canvas = new OffscreenCanvas(1, 1).getContext(
+        "2d", {willReadFrequently: true});
+    const luminance = layers => {
+        for (canvas.fillStyle of layers) canvas.fillRect(0, 0, 1, 1);
+        const [r, g, b] = [...canvas.getImageData(0, 0, 1, 1).data].map(
+            value => ((value / 255 + 0.055) / 1.055) ** 2.4);
+        return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+    };
+    const behind = element => element ? [...behind(element.parentElement),
+        getComputedStyle(element).backgroundColor] : [];
+    return [...document.querySelectorAll(".badge")].filter(badge => {
+        const ratio = luminance([getComputedStyle(badge).color]) /
+            luminance(behind(badge));
+        return Math.max(ratio, 1 / ratio) < 4.5;
+    }).map(badge => badge.textContent);"""
 
 
 class Page:
@@ -49,6 +69,31 @@ class Page:
         field.clear()
         field.send_keys(key + "\n")
 
+    def find(self, selector):
+        return self.driver.find_element("css selector", selector)
+
+    def run(self, script, *arguments):
+        return self.driver.execute_script(script, *arguments)
+
+    def keyboard(self, keys):
+        self.driver.switch_to.active_element.send_keys(keys)
+
+    def requests(self, path):
+        """Count the answers to api/v1/PATH that have arrived."""
+        return self.run("return performance.getEntriesByName(location.origin + "
+                        "'/api/v1/' + arguments[0]).length", path)
+
+    def wait_refresh(self):
+        before = self.text("#viewpoint")
+        wait_for(lambda: self.text("#viewpoint") != before, "a refresh")
+
+    def sign_in(self, user, password):
+        """Fill in the open form."""
+        wait_for(self.find("#sign-in").is_displayed, "the form")
+        for field, text in ("#user", user), ("#password", password + "\n"):
+            self.find(field).clear()
+            self.find(field).send_keys(text)
+
     def emulate(self, scheme, width, height):
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [
             {"name": "prefers-color-scheme", "value": scheme}]})
@@ -57,13 +102,15 @@ class Page:
             "mobile": False})
 
     def check_layouts(self, name):
-        """Nothing may scroll sideways, on a phone or on a desktop."""
+        """Nothing may be cut, scroll sideways or be faint, at any width."""
         for scheme in ("light", "dark"):
             for width, height in ((375, 3600), (1280, 1700)):
                 self.emulate(scheme, width, height)
                 wait_for(lambda: self.driver.execute_script(
-                    "return [...document.querySelectorAll('html, .scroll')]"
+                    "return [...document.querySelectorAll('html, .scroll, "
+                    "#reason')]"
                     ".every(e => e.scrollWidth <= e.clientWidth)"), "the fit")
+                assert self.run(FAINT_BADGES) == []
                 if folder := os.environ.get("KULA_SCREENSHOTS"):
                     self.driver.execute_script("scrollTo(0, 0)")
                     self.driver.save_screenshot(
@@ -80,7 +127,8 @@ def page(tmp_path):
     for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run",
                  "disable-background-networking", "disable-component-update",
                  "disable-sync", "no-proxy-server", "hide-scrollbars",
-                 "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+                 "host-resolver-rules=MAP kula.test 127.0.0.1, "
+                 "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
                  f"user-data-dir={tmp_path}/browser",
                  *["no-sandbox"] * (os.geteuid() == 0)):
         options.add_argument(f"--{flag}")
@@ -173,7 +221,9 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.text("#notes").startswith("The keys are only in memory")
     page.wait_text("#repair", r"BehindA copy of [\d,]+ slots")
     assert page.text("#findings").startswith("No command fails")
-    assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
+    assert page.texts("#findings code") == [
+        f"kula-ctl -p {ring[0].port} remove cache-4"]
+    assert page.text("#findings code") in ring[0].ctl("status").stdout
     assert not re.search(r"[Nn]ode \d", page.text("body"))
     page.wait_text("#placement .badge", "no answer")
     page.check_layouts("down")
@@ -183,7 +233,11 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.top("#nodes") < 0 < page.top("#verdict") < 50
     assert page.text("#reason").startswith(f"no command fails; {problem}")
     page.driver.get(f"http://{admin.address}/#node-{number}")
-    page.wait_text("#node-memory", "does not answer")
+    for card in "#node-memory", "#slowlog", "#hotkeys":
+        page.wait_text(card, "does not answer")
+    assert not page.find("#tiles").is_displayed()
+    assert page.driver.title == "NOT HEALTHY \u2013 cache-4 \u2013 Kula / shop"
+    page.check_layouts("dead-node")
     page.driver.get(f"http://{admin.address}/#")
 
     # A page that is opened later still shows what has happened.
@@ -326,20 +380,197 @@ def test_names_stay_text(make_node, page):
     page.check_layouts("hostile")
 
 
-@pytest.mark.parametrize("bind", ["127.0.0.1", "*"])
-def test_sign_in(make_node, page, bind):
-    admin = AdminPort(
-        make_node("--requirepass", "secret", "--admin-bind", bind))
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_a_refresh_keeps_focus_selection_and_click(make_ring, authority, page,
+                                                   scheme):
+    ring = make_ring(3, "--admin-tls", "yes" if scheme == "https" else "no")
+    for node in ring if scheme == "https" else ():
+        authority.secure(node)
+    admin = start_with_admin(ring)[0]
+    client = ring[0].client()
+
+    def heat(key, rank):
+        def is_there():
+            with client.pipeline(transaction=False) as pipeline:
+                for name in [key] * 400 + ["chosen"] * 100:
+                    pipeline.get(name)
+                pipeline.execute()
+            return page.texts("#hotkeys code")[rank:rank + 1] == [key]
+        wait_for(is_there, f"{key} as a hot key")
+
+    page.driver.get(f"{scheme}://{admin.address}/")
+    page.wait_text("#verdict", "^HEALTHY")
+    third = page.texts("#nodes .node")[2]
+    for _ in range(4):  # past "Sign in"
+        page.keyboard(TAB)
+    page.wait_refresh()
+    page.wait_refresh()
+    page.keyboard(ENTER)
+    page.wait_text("#node-name", f"^{third}$")
+    assert third in page.driver.title
+    page.keyboard(ENTER)  # on "All nodes"
+    wait_for(lambda: page.driver.switch_to.active_element.text == third)
+
+    # The selected key moves down in its table, and then up again.
+    heat("chosen", 0)
+    page.run("getSelection().selectAllChildren(arguments[0])",
+             page.find("#hotkeys code"))
+    for key in "other", "chosen":
+        heat(key, 0)
+        assert page.run("return `${getSelection()}`") == "chosen"
+
+    # During the click, a notice arrives that would push the link away.
+    from selenium.webdriver import ActionChains
+    link = page.find("#nodes tbody tr:nth-child(2) a")
+    second = link.text
+    ActionChains(page.driver).click_and_hold(link).perform()
+    before = page.requests("overview")
+    ring[2].kill()
+    wait_for(lambda: page.requests("overview") > before)
+    ActionChains(page.driver).release().perform()
+    page.wait_text("#node-name", f"^{second}$")
+
+
+def test_a_node_that_freezes_during_a_cards_request(make_node, page):
+    admin = AdminPort(make_node("--slowlog-log-slower-than", -1))
     admin.node.start()
-    if bind != "*":
-        page.driver.get(f"http://{admin.address}/")
-        page.wait_text("#slowlog a", "Sign in")
-        page.wait_text("#hotkeys a", "Sign in")
-        page.wait_text("#prefixmemory a", "Sign in")
-        page.wait_text("#colocation a", "Sign in")
-        assert page.text("#verdict") == "HEALTHY"
-    page.driver.get(f"http://default:secret@{admin.address}/login")
+    page.driver.get(f"http://{admin.address}/")
     page.wait_text("#slowlog", "No slow commands")
+    # These requests never end, so the verdict cannot be waiting for them.
+    page.run("""const real = fetch;
+        window.fetch = (url, options) => /slowlog/.test(url)
+            ? new Promise(() => { window.isStuck = true; })
+            : real(url, options);""")
+    wait_for(lambda: page.run("return window.isStuck"))
+    admin.node.pause()
+    page.wait_text("#verdict", "Node unreachable")
+    admin.node.resume()
+    page.wait_text("#verdict", "^HEALTHY")
+
+    # Nor do old figures pass for current if no request fails.
+    page.run("window.fetch = () => new Promise(() => {})")
+    page.wait_text("#verdict", "Node unreachable")
+
+
+def test_figures_agree_with_the_commands(make_ring, page):
+    ring = make_ring(5, "--maxmemory", "256mb")
+    admin = start_with_admin(ring)[0]
+    with ring[0].client().pipeline(transaction=False) as pipeline:
+        for key in range(1239):
+            pipeline.set(key, "value")
+        pipeline.execute()
+    page.driver.get(f"http://{admin.address}/")
+    page.emulate("light", 375, 800)
+    page.wait_text("#tiles > :first-child", "^Keys1,239In all")
+    assert page.find("#tiles > :first-child").is_displayed()
+    assert "Key copies" in page.texts("#nodes th")
+
+    def memory_agrees():
+        status = json.loads(ring[0].ctl("status", "--json").stdout)
+        return page.texts("#nodes td:last-child") == [
+            f"{node['memory_bytes'] / 2**20:.3g} MiBof 256 MiB" for node in
+            sorted(status["nodes"], key=lambda node: node["number"])]
+    wait_for(memory_agrees)
+    for node in ring[2:]:
+        node.kill()
+    page.wait_text("#tiles > :first-child", r"^Keys1\.\d+kEstimated")
+
+
+def test_a_single_server(make_node, page):
+    admin = AdminPort(make_node())
+    client = admin.node.start().client()
+    page.driver.get(f"http://{admin.address}/")
+    client.set("key", "value")
+    page.wait_text("#tiles > :first-child", "^Keys1In all")
+    assert page.find("#ring .arc").get_attribute("d")
+    # The server cuts this name within a character.
+    for _ in range(1000):
+        client.get("a" + "\xe9" * 100)
+    page.wait_text("#hotkeys td:first-child", "^a\xe9{63}\u2026$")
+    page.check_layouts("single")
+
+
+def test_sign_in_on_loopback(make_node, page):
+    admin = AdminPort(make_node("--requirepass", "s\xe9cret",
+                                "--slowlog-log-slower-than", -1))
+    client = admin.node.start().client(password="s\xe9cret")
+    client.execute_command("ACL SETUSER blind on >pw +get")
+    client.execute_command("ACL SETUSER viewer on >pw +@all -slowlog")
+    errors = client.info()["total_error_replies"]
+    page.driver.get(f"http://{admin.address}/#node-1")
+    for card in "slowlog", "hotkeys", "prefixmemory", "colocation":
+        page.wait_text(f"#{card} button", "Sign in")
+    assert page.text("#verdict") == "HEALTHY"
+    assert client.info()["total_error_replies"] == errors
+
+    page.find("#slowlog button").click()
+    assert page.find("#user").get_attribute("value") == "default"
+    page.sign_in("default", "wrong")
+    page.wait_text("#sign-in-error", "^Wrong user name or password")
+    page.check_layouts("sign-in")
+    page.sign_in("blind", "pw")
+    page.wait_text("#sign-in-error", "NOPERM")
+    page.keyboard(ESCAPE)
+    wait_for(lambda: not page.find("#sign-in").is_displayed())
+    assert page.text("#verdict") == "HEALTHY"
+
+    page.find("#slowlog button").click()
+    page.sign_in("viewer", "pw")
+    page.wait_text("#slowlog", "NOPERM.*another user")
+    client.execute_command("ACL SETUSER viewer -info")
+    page.wait_text("#verdict", "No access")
+    page.find("#offline button").click()
+    page.sign_in("default", "s\xe9cret")
+    page.wait_text("#slowlog", "No slow commands")
+    assert page.find("#node-identity").is_displayed()
+    page.driver.refresh()
+    page.wait_text("#slowlog", "No slow commands")
+
+    client.config_set("requirepass", "new")
+    page.wait_text("#sign-in-error", "no longer accepts the password")
+    page.find("#sign-in-cancel").click()
+    page.wait_text("#slowlog button", "^Sign in$")
+    page.wait_text("#verdict", "HEALTHY")
+    failed = client.info()["acl_access_denied_auth"]
+    page.wait_refresh()
+    assert client.info()["acl_access_denied_auth"] == failed
+
+
+def test_sign_in_to_the_secured_ring(tmp_path, page):
+    """Its console has TLS, and listens beyond loopback."""
+    with production_ring(tmp_path, 3, {"admin-bind": "*"}) as ring:
+        ring.start()[0].app().set("key", "value")
+        page.driver.get(f"https://kula.test:{ring[0].admin.port}/")
+        page.sign_in("metrics", ring.files.passwords["metrics"])
+        page.wait_text("#sign-in-error", "NOPERM")
+        assert not page.find("#unencrypted").is_displayed()
+        page.find("#sign-in-cancel").click()
+        page.wait_text("#verdict", "Not signed in")
+        page.check_layouts("not-signed-in")
+        page.find("#offline button").click()
+        page.sign_in("default", ring.files.passwords["admin"])
+        page.wait_text("#verdict", "^HEALTHY")
+        page.look_up("key")
+        page.wait_text("#placement .badge", "^string string string$")
+        page.check_layouts("signed-in")
+
+        ring[0].call("CONFIG", "SET", "requirepass", "changed")
+        page.wait_text("#sign-in-error", "no longer accepts the password")
+        assert not page.find("main").is_displayed()
+        page.sign_in("default", "changed")
+        page.wait_text("#verdict", "^HEALTHY")
+        page.find("#sign-out").click()
+        page.wait_text("#verdict", "Not signed in")
+        assert page.texts("#placement code, #nodes a") == []
+
+
+def test_beyond_loopback_without_a_password_or_tls(make_node, page):
+    admin = AdminPort(make_node("--admin-bind", "*"))
+    admin.node.start()
+    page.driver.get(f"http://kula.test:{admin.port}/")
+    page.sign_in("default", "any")
+    page.wait_text("#sign-in-error", "set requirepass")
+    assert page.find("#unencrypted").is_displayed()
 
 
 def test_a_loading_node(make_ring, page):

@@ -38,6 +38,7 @@ enum observe_report {
     REPORT_COLOCATION = 1 << 18,
     /* KULA.STATUS without the peers that are up and reachable. */
     REPORT_BRIEF_STATUS = 1 << 20,
+    REPORT_CENSUS = 1 << 21, /* see key_census_reply() */
 };
 
 enum observer {

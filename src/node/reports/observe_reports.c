@@ -7,6 +7,7 @@
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
 #include "node/services/service/own_call.h"
+#include "redis/command/server/info/key_census.h"
 
 enum { WORDS_MAX = 9 };
 
@@ -87,6 +88,13 @@ observe_run_reports(struct worker *worker, struct client *client,
             error = buf_rest(&reply.out, reply.last_error);
             reply.out.used = start;
         }
+    }
+    /* No command has this. Its route also asks for INFO, and so checks that
+     * permission. */
+    if ((wanted & REPORT_CENSUS) && !is_denial(error)) {
+        reply_bulk_str(&reply, "census");
+        key_census_reply(worker_env(worker), &reply);
+        count++;
     }
     if (is_denial(error)) {
         buf_must_add(out, error.data + 1, error.size - 3);

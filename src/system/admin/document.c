@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/printable.h"
 #include "bus/wire.h"
 
 #include <math.h>
@@ -22,16 +23,18 @@ document_text(struct bytes bytes)
 {
     json_t *text = json_stringn(bytes.size > 0 ? bytes.data : "", bytes.size);
     struct buf escaped = {0};
-    size_t i;
 
     if (text != NULL) return text;
-    for (i = 0; i < bytes.size; i++) {
-        unsigned char byte = (unsigned char)bytes.data[i];
+    while (bytes.size > 0) {
+        size_t size = printable_utf8_size(bytes);
 
-        if (byte < 128)
-            buf_must_add(&escaped, &byte, 1);
-        else
-            buf_must_printf(&escaped, "\\x%02x", byte);
+        if (size > 0) {
+            buf_must_add(&escaped, bytes.data, size);
+        } else {
+            buf_must_printf(&escaped, "\\x%02x", (unsigned char)bytes.data[0]);
+            size = 1;
+        }
+        bytes = bytes_of(bytes.data + size, bytes.size - size);
     }
     text = json_stringn(escaped.data, escaped.used);
     buf_deinit(&escaped);

@@ -14,7 +14,7 @@
  * for lack of memory. Call it before any other use of Jansson. */
 void document_init(void);
 
-/* A string. If the bytes are not UTF-8, those above 127 are written as \xNN. */
+/* A string. A byte that is no part of a UTF-8 character is written as \xNN. */
 json_t *document_text(struct bytes bytes);
 
 /*

@@ -76,16 +76,6 @@ header(struct evhttp_request *request, const char *name)
     return evhttp_find_header(evhttp_request_get_input_headers(request), name);
 }
 
-/* Return true if a refused request lacks credentials. The console's polls are
- * exempt, because a browser would prompt at each. */
-static bool
-should_challenge(const struct job *job)
-{
-    return job->request != NULL &&
-           !strncmp(job->observation.replies.data, "NOAUTH", 6) &&
-           header(job->request, "X-Requested-With") == NULL;
-}
-
 static void
 answer(const struct requests *all, struct job *job)
 {
@@ -106,7 +96,9 @@ answer(const struct requests *all, struct job *job)
     case OBSERVE_FORBIDDEN:
         buf_must_add(&observation->replies, "", 1);
         refuse(job,
-               should_challenge(job) ? STATUS_UNAUTHORIZED : STATUS_FORBIDDEN,
+               strncmp(observation->replies.data, "NOAUTH", 6) == 0
+                   ? STATUS_UNAUTHORIZED
+                   : STATUS_FORBIDDEN,
                observation->replies.data);
         break;
     }
@@ -214,12 +206,13 @@ identify(struct job *job, const struct socket_listener *listener)
         !access_host_is_local(host, listener->host)) {
         refuse(job, STATUS_FORBIDDEN,
                "the Host header must be localhost or a loopback address");
+    } else if (job->route->access == ROUTE_PUBLIC) {
+        observation->observer = OBSERVER_TRUSTED;
     } else if (credentials != NULL &&
                access_credentials(credentials, &observation->user,
                                   &observation->password)) {
         observation->observer = is_local ? OBSERVER_USER : OBSERVER_REMOTE;
-    } else if (credentials != NULL || !is_local ||
-               job->route->access == ROUTE_LOGIN) {
+    } else if (credentials != NULL || !is_local) {
         refuse(job, STATUS_UNAUTHORIZED,
                "send the credentials of AUTH as Basic or Bearer authorization");
     } else {

@@ -38,6 +38,16 @@ ignore_half_close(struct evhttp_connection *connection)
         (void)bufferevent_disable(stream, EV_READ);
 }
 
+/* Basic makes a browser prompt, but the console has its own form. */
+static const char *
+challenge(struct evhttp_request *request)
+{
+    return evhttp_find_header(evhttp_request_get_input_headers(request),
+                              "X-Requested-With") != NULL
+               ? "Bearer realm=\"Kula\""
+               : "Basic realm=\"Kula\", charset=\"UTF-8\"";
+}
+
 void
 response_send(struct evhttp_request *request, enum response_status status,
               const char *type, struct bytes body)
@@ -50,8 +60,7 @@ response_send(struct evhttp_request *request, enum response_status status,
     for (i = 0; i < ARRAY_LEN(common_headers); i++)
         add_header(request, common_headers[i][0], common_headers[i][1]);
     if (status == STATUS_UNAUTHORIZED)
-        add_header(request, "WWW-Authenticate",
-                   "Basic realm=\"Kula\", charset=\"UTF-8\"");
+        add_header(request, "WWW-Authenticate", challenge(request));
     if (status == STATUS_BAD_METHOD) add_header(request, "Allow", "GET, HEAD");
     (void)snprintf(length, sizeof(length), "%zu", body.size);
     add_header(request, "Content-Type", type);
@@ -110,11 +119,4 @@ response_error(struct evhttp_request *request, enum response_status status,
 
     send_object(request, status, "error", body);
     json_decref(body);
-}
-
-void
-response_redirect(struct evhttp_request *request, const char *location)
-{
-    add_header(request, "Location", location);
-    response_text(request, STATUS_SEE_OTHER, "");
 }

@@ -12,7 +12,6 @@
 
 enum response_status {
     STATUS_OK = 200,
-    STATUS_SEE_OTHER = 303,
     STATUS_BAD_REQUEST = 400,
     STATUS_UNAUTHORIZED = 401,
     STATUS_FORBIDDEN = 403,
@@ -31,6 +30,5 @@ void response_json(struct evhttp_request *request, const char *name,
 /* Send {"schema":"kula.error/1","ok":false,"error":TEXT}. */
 void response_error(struct evhttp_request *request, enum response_status status,
                     const char *text);
-void response_redirect(struct evhttp_request *request, const char *location);
 
 #endif

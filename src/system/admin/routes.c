@@ -21,36 +21,32 @@ routes_path(struct evhttp_request *request)
     return path != NULL ? path : "";
 }
 
+static const struct embedded_file *
+find_file(const char *path)
+{
+    const struct embedded_file *file = embedded_files;
+
+    if (strcmp(path, "/") == 0) path = "/index.html";
+    while (file->path != NULL && strcmp(file->path, path) != 0)
+        file++;
+    return file->path != NULL ? file : NULL;
+}
+
 static void
 send_file(struct evhttp_request *request, const struct route *route,
           const struct observation *observation,
           const struct recorder *recorder)
 {
-    const char *path = routes_path(request);
-    const struct embedded_file *file = embedded_files;
+    const struct embedded_file *file = find_file(routes_path(request));
 
     (void)route;
     (void)observation;
     (void)recorder;
-    if (strcmp(path, "/") == 0) path = "/index.html";
-    while (file->path != NULL && strcmp(file->path, path) != 0)
-        file++;
-    if (file->path != NULL)
+    if (file != NULL)
         response_send(request, STATUS_OK, file->type,
                       bytes_of(file->data, file->size));
     else
         response_error(request, STATUS_NOT_FOUND, "no such path; see " API);
-}
-
-static void
-send_to_console(struct evhttp_request *request, const struct route *route,
-                const struct observation *observation,
-                const struct recorder *recorder)
-{
-    (void)route;
-    (void)observation;
-    (void)recorder;
-    response_redirect(request, "./");
 }
 
 static void
@@ -133,7 +129,6 @@ static const struct route routes[] = {
      REPORT_INFO | REPORT_STATUS | REPORT_HINTS | REPORT_REPAIR | REPORT_JOBS |
          REPORT_LATENCY | REPORT_SLOWLOG_LENGTH,
      0, ROUTE_OPEN},
-    {"/login", send_to_console, 0, 0, ROUTE_LOGIN},
     {API, send_index, 0, 0, ROUTE_OPEN},
     {API "status", send_reports, REPORT_STATUS, 0, ROUTE_OPEN},
     {API "info", send_reports, REPORT_INFO, 0, ROUTE_OPEN},
@@ -146,7 +141,8 @@ static const struct route routes[] = {
     {API "jobs", send_reports, 0, REPORT_JOBS, ROUTE_OPEN},
     {API "overview", send_reports,
      REPORT_STATUS | REPORT_TOPOLOGY | REPORT_EVENTS | REPORT_SCALE,
-     REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY | REPORT_STATUS,
+     REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY | REPORT_STATUS |
+         REPORT_CENSUS,
      ROUTE_OPEN},
     {API "history", send_history, REPORT_BRIEF_INFO, 0, ROUTE_OPEN},
     {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},
@@ -177,9 +173,11 @@ send_index(struct evhttp_request *request, const struct route *route,
 const struct route *
 routes_find(struct evhttp_request *request)
 {
+    static const struct route file = {NULL, send_file, 0, 0, ROUTE_PUBLIC};
     const char *path = routes_path(request);
     const struct route *route = routes;
 
+    if (find_file(path) != NULL) return &file;
     while (route->path != NULL && strcmp(route->path, path) != 0)
         route++;
     return route;

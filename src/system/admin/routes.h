@@ -1,5 +1,5 @@
 /*
- * routes.h - the paths that need authorization: which reports each one takes,
+ * routes.h - the paths besides the health checks: which reports each one takes,
  * and how they are sent.
  */
 #ifndef SYSTEM_ADMIN_ROUTES_H
@@ -9,11 +9,11 @@
 #include "system/admin/recorder.h"
 #include "system/admin/response.h"
 
-/* What a request to a loopback listener needs. */
+/* Which requests need credentials. */
 enum route_access {
-    ROUTE_OPEN,
-    ROUTE_PRIVATE, /* shows users' data: needs AUTH if a client would */
-    ROUTE_LOGIN,   /* always asks for credentials */
+    ROUTE_PUBLIC,  /* none: the console's files, with its sign-in form */
+    ROUTE_OPEN,    /* those to a listener beyond loopback */
+    ROUTE_PRIVATE, /* shows users' data: also on loopback, if a client would */
 };
 
 struct route {

@@ -15,7 +15,8 @@
  * @property {number} loaded_percent
  * @property {boolean} self
  * @property {number} owns
- * @property {number} keys
+ * @property {number} keys Its copies.
+ * @property {number} memory_bytes
  * @property {number} hints
  * @property {number} unsettled
  * @property {number} dirty_slots
@@ -66,6 +67,7 @@
  * @property {number} number
  * @property {Info} info
  * @property {Job} [jobs]
+ * @property {{slots: number, keys: number}} [census] Those whose primary it is.
  * @property {Finding[]} [findings] Older nodes do not send them.
  * @property {Record<string, {histogram_usec: Fields}>} latency
  *
@@ -131,6 +133,35 @@
  */
 
 const TIMEOUT_MS = 7000;
+const LOGIN = "kula-login";
+
+/** @typedef {{user: string, password: string}} Login */
+
+/** @returns {Login | null} It lasts as long as the tab. */
+export function currentLogin() {
+    return JSON.parse(sessionStorage.getItem(LOGIN) || "null");
+}
+
+/** @param {Login | null} login */
+export function setLogin(login) {
+    if (login) sessionStorage.setItem(LOGIN, JSON.stringify(login));
+    else sessionStorage.removeItem(LOGIN);
+}
+
+/** @param {Login | null} login */
+function headersFor(login) {
+    // With this header, a 401 does not make the browser prompt.
+    const headers = new Headers({"X-Requested-With": "fetch"});
+
+    if (login) {
+        const bytes =
+            new TextEncoder().encode(`${login.user}:${login.password}`);
+
+        headers.set("Authorization",
+            `Basic ${btoa(String.fromCharCode(...bytes))}`);
+    }
+    return headers;
+}
 
 export class ApiError extends Error {
     /**
@@ -140,6 +171,7 @@ export class ApiError extends Error {
     constructor(message, status) {
         super(message);
         this.status = status;
+        this.isDenial = status === 401 || status === 403;
     }
 }
 
@@ -147,7 +179,7 @@ export class ApiError extends Error {
  * @param {string} path Below api/v1/.
  * @returns {Promise<any>} Rejects with an ApiError.
  */
-export async function get(path) {
+export async function get(path, login = currentLogin()) {
     // fetch rejects a base URL that contains a password.
     const url = new URL(`api/v1/${path}`, location.origin + location.pathname);
     const abort = new AbortController();
@@ -155,11 +187,8 @@ export async function get(path) {
     let response, body;
 
     try {
-        // The header turns a 401 into a 403, so the browser does not prompt.
-        response = await fetch(url.href, {
-            signal: abort.signal,
-            headers: {"X-Requested-With": "fetch"},
-        });
+        response = await fetch(url.href,
+            {signal: abort.signal, headers: headersFor(login)});
         body = await response.json();
     } catch (error) {
         const status = response && !response.ok ? response.status : 0;

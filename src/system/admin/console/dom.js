@@ -1,5 +1,7 @@
 /** Build elements. A string always becomes a text node, never markup. */
 
+import {patchChildren} from "./patch.js";
+
 /**
  * @typedef {Node | string} Child
  * @typedef {[string, ...Child[]]} Fact A name and its value.
@@ -41,18 +43,25 @@ export function svg(tag, attributes, ...children) {
 }
 
 /**
- * Replace the children, unless they are equal, so that a selection survives.
+ * Give the parent these children, but keep those that it has already.
  *
  * @param {Element} parent
  * @param {...Child} children
  */
 export function fill(parent, ...children) {
-    const wanted = /** @type {Element} */ (parent.cloneNode());
+    patchChildren(parent, children.map(child =>
+        typeof child === "string" ? new Text(child) : child));
+}
 
-    wanted.append(...children);
-    if (!wanted.isEqualNode(parent)) {
-        parent.replaceChildren(...wanted.childNodes);
-    }
+/**
+ * Let fill() recognize an element when it moves among its siblings.
+ *
+ * @param {HTMLElement} element
+ * @param {string | number} key
+ */
+export function keyed(element, key) {
+    element.dataset.key = `${key}`;
+    return element;
 }
 
 /**
@@ -83,7 +92,8 @@ export function badge(tone, text) {
 /** @param {Fact[]} rows */
 export function facts(rows) {
     return html("dl", "", ...rows.flatMap(([name, ...value]) =>
-        [html("dt", "", name), html("dd", "", ...value)]));
+        [html("dt", "", name), html("dd", "", ...value)].map(
+            element => keyed(element, name))));
 }
 
 /**
@@ -91,11 +101,13 @@ export function facts(rows) {
  * @param {[string, string, (row: Row) => Child | Child[]][]} columns
  *     Heading, class name, cell.
  * @param {Row[]} rows
+ * @param {(row: Row) => string | number} keyOf What a row is about.
  */
-export function table(columns, rows) {
+export function table(columns, rows, keyOf) {
     const head = columns.map(([title, name]) => html("th", name, title));
-    const body = rows.map(row => html("tr", "", ...columns.map(
-        ([, name, cell]) => html("td", name, ...[cell(row)].flat()))));
+    const body = rows.map(row => keyed(html("tr", "", ...columns.map(
+        ([, name, cell]) => html("td", name, ...[cell(row)].flat()))),
+    keyOf(row)));
 
     return html("table", "", html("thead", "", html("tr", "", ...head)),
         html("tbody", "", ...body));

@@ -1,19 +1,22 @@
 /** Poll the node and update the page. */
 
-import {ApiError, get} from "./api.js";
+import {ApiError, currentLogin, get} from "./api.js";
 import * as charts from "./charts.js";
 import {byId, fill, html} from "./dom.js";
 import * as format from "./format.js";
 import * as model from "./model.js";
-import {labelOf, learnNames} from "./names.js";
-import {chosenNode, showNodeView} from "./node_view.js";
+import {labelOf, learnNames, nameOf} from "./names.js";
+import {chosenNode, moveFocus, showNodeView} from "./node_view.js";
 import * as panels from "./panels.js";
+import {afterClick, repeat} from "./refresh.js";
 import {drawRing} from "./ring.js";
+import {askForLogin, expireLogin, signInButton, startSignIn}
+    from "./sign_in.js";
 import {showSummary} from "./summary.js";
 
 /** @typedef {import("./api.js").Overview} Overview */
 
-const POLL_MS = 2000;
+const AGE_MAX_MS = 9000; // older figures are not shown as current
 const HISTORY_MS = 30000;
 const PROBLEMS_SHOWN = 6;
 
@@ -27,8 +30,19 @@ let placement;
 let watchedKey;
 let updatedAt = 0;
 let historyAt = -Infinity;
+/** @type {unknown} Why the page is not current. */
+let trouble;
 /** @type {Set<string>} The cards that this user may not see. */
 const forbidden = new Set();
+
+function showTitle() {
+    const number = chosenNode();
+
+    document.title = [byId("verdict").textContent,
+        number === undefined ? "" : nameOf(number),
+        `Kula ${byId("ring-name").textContent}`,
+    ].filter(Boolean).join(" \u2013 ");
+}
 
 /**
  * @param {string} tone
@@ -39,8 +53,7 @@ function showVerdict(tone, word, reason) {
     byId("verdict").className = `badge ${tone}`;
     fill(byId("verdict"), word);
     fill(byId("reason"), reason);
-    byId("reason").title = reason;
-    document.title = `${word} \u2013 Kula`;
+    showTitle();
 }
 
 /** What deserves a look, but does not change the verdict. */
@@ -64,8 +77,8 @@ function showHealth({health}) {
     list.hidden = lines.length === 0;
     byId("health").hidden = list.hidden && findings.length === 0;
     byId("health").className = `notice shared ${tone}`;
-    panels.showFindings("findings", findings);
-    panels.showFindings("notes", notes);
+    panels.showFindings("findings", findings, nodes);
+    panels.showFindings("notes", notes, nodes);
     byId("notes").hidden = notes.length === 0;
     fill(list, ...lines.map((text, index) =>
         html("li", index === 0 ? "lead" : "", text)));
@@ -98,22 +111,56 @@ function showCharts(overview) {
         (kept > 0 ? `, ${format.bytes(kept)} protected` : ""));
 }
 
-/** @param {unknown} error Undefined while the node answers. */
-function showConnection(error) {
-    const notice = byId("offline");
+/** @param {ApiError} error */
+function showDenial({status, message}) {
+    const isAnonymous = status === 401;
 
-    notice.hidden = !error;
-    document.querySelectorAll("main").forEach(
-        main => main.classList.toggle("stale", Boolean(error)));
-    if (!(error instanceof Error)) return;
+    showVerdict("warn", isAnonymous ? "Not signed in" : "No access", "");
+    fill(byId("offline"), ...isAnonymous
+        ? [signInButton(), " to see this console."]
+        : [html("strong", "", `${message}. `),
+            signInButton("Sign in as another user")]);
+}
+
+/** @param {Error} error */
+function showFailure(error) {
     const isSilent = error instanceof ApiError && error.status === 0;
 
     showVerdict("bad", isSilent ? "Node unreachable" : "No data", "");
-    fill(notice, html("strong", "", isSilent
+    fill(byId("offline"), html("strong", "", isSilent
         ? `The node at ${location.host} is unreachable. `
         : `Cannot update the console: ${error.message}. `),
     updatedAt ? `This page shows the state at ${format.time(updatedAt)}. ` : "",
     "Retrying. Other nodes may be working; each one has its own console.");
+}
+
+/** @param {unknown} error */
+function isDenial(error) {
+    return error instanceof ApiError && error.isDenial;
+}
+
+/** @param {unknown} error Undefined while the node answers. */
+function showConnection(error) {
+    const main = byId("main");
+
+    trouble = error;
+    byId("offline").hidden = !error;
+    byId("offline").className = `notice ${isDenial(error) ? "warn" : "bad"}`;
+    main.classList.toggle("stale", Boolean(error));
+    main.hidden = isDenial(error);
+    if (main.hidden) showDenial(/** @type {ApiError} */ (error));
+    else if (error instanceof Error) showFailure(error);
+}
+
+/**
+ * Several slow answers, or a computer's sleep, age the figures without any
+ * request failing. A hidden tab is left alone, since browsers delay its polls.
+ */
+function checkAge() {
+    if (trouble || !updatedAt || document.hidden) return;
+    if (Date.now() - updatedAt > AGE_MAX_MS) {
+        showConnection(new ApiError("no answer", 0));
+    }
 }
 
 /**
@@ -140,21 +187,26 @@ async function updateOverview() {
     if (isMapStale(overview)) {
         const {ring} = await get("ring");
 
-        if (!status.enabled) ring.primaries = [[0, ring.slots - 1, 0]];
+        // A node on its own elects no primary.
+        if (status.nodes.length === 1) {
+            ring.primaries = [[0, ring.slots - 1, status.nodes[0].number]];
+        }
         Object.assign(map, ring);
     }
     if (performance.now() - historyAt > HISTORY_MS) {
         historyAt = performance.now();
         charts.setHistory((await get("history")).history);
     }
+    updatedAt = Date.now();
+    await afterClick();
+    showConnection(undefined);
     learnNames([...status.removed_names, ...status.nodes]);
     nodes = model.nodesOf(overview, nodes);
-    updatedAt = Date.now();
     showHeader(overview);
     showHealth(overview);
     showCharts(overview);
     drawRing(nodes, map.primaries, map.slots, placement);
-    showSummary(nodes);
+    showSummary(nodes, status.slots);
     panels.showNodes(status, nodes);
     showNodeView(nodes, status.slots);
     panels.showVitals(status, nodes);
@@ -171,27 +223,31 @@ async function updateOverview() {
  * @param {(report: any) => void} show
  */
 async function updatePrivate(name, show) {
-    if (forbidden.has(name)) return;
-    try {
-        const report = await get(name);
-        const chosen = chosenNode();
+    const asker = JSON.stringify(currentLogin());
 
-        if (chosen !== undefined && report.nodes) {
-            report.nodes = report.nodes.filter(
-                (/** @type {any} */ node) => node.number === chosen);
-        }
-        show(report);
-    } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        if (error.status !== 403) return;
-        forbidden.add(name);
-        panels.showError(name, error);
+    if (forbidden.has(name) || trouble) return;
+    const report = await get(name).catch(error => error);
+
+    await afterClick();
+    if (asker !== JSON.stringify(currentLogin())) return;
+    if (report instanceof ApiError) {
+        if (report.isDenial) forbidden.add(name);
+        if (report.status !== 0) panels.showError(name, report);
+        return;
     }
+    const chosen = chosenNode();
+
+    if (chosen !== undefined && report.nodes) {
+        report.nodes = report.nodes.filter(
+            (/** @type {any} */ node) => node.number === chosen);
+    }
+    if (report.nodes?.length === 0) fill(byId(name), panels.silence());
+    else show(report);
 }
 
 /** @param {ApiError} error */
 function showKeyError(error) {
-    if (error.status === 403) watchedKey = undefined;
+    if (error.isDenial) watchedKey = undefined;
     placement = undefined;
     panels.showError("placement", error);
 }
@@ -203,6 +259,7 @@ async function updateKey() {
     try {
         const report = await get(`key?name=${encodeURIComponent(key)}`);
 
+        await afterClick();
         if (key !== watchedKey) return;
         placement = report.placement;
         panels.showKey(key, report, nodes);
@@ -214,6 +271,7 @@ async function updateKey() {
 }
 
 async function updateKeyCards() {
+    if (!trouble) await updateKey();
     await updatePrivate("slowlog", panels.showSlowLog);
     await updatePrivate("hotkeys", panels.showHotKeys);
     await updatePrivate("prefixmemory", panels.showPrefixMemory);
@@ -224,26 +282,50 @@ async function updateKeyCards() {
 }
 
 async function poll() {
+    const asker = JSON.stringify(currentLogin());
+    const isBack = !updatedAt || trouble;
+
     try {
         await updateOverview();
-        showConnection(undefined);
-        await updateKey();
-        await updateKeyCards();
+        if (!isBack) return;
+        forbidden.clear();
+        hurryCards();
     } catch (error) {
+        if (asker !== JSON.stringify(currentLogin())) return;
+        if (error instanceof ApiError && error.status === 401) {
+            if (currentLogin()) expireLogin();
+            else if (!isDenial(trouble)) askForLogin();
+        }
         showConnection(error);
     }
-    setTimeout(poll, POLL_MS);
 }
 
+// The cards have a loop of their own, so that they cannot delay the verdict.
+const hurryOverview = repeat(poll);
+const hurryCards = repeat(async () => {
+    if (updatedAt) await updateKeyCards();
+});
+
+setInterval(checkAge, 500);
+document.addEventListener("visibilitychange", hurryOverview);
+startSignIn(() => {
+    forbidden.clear();
+    hurryOverview();
+    hurryCards();
+});
 byId("lookup").addEventListener("submit", event => {
     event.preventDefault();
     watchedKey = /** @type {HTMLInputElement} */ (byId("key")).value;
     updateKey();
 });
-addEventListener("hashchange", () => {
+addEventListener("hashchange", ({oldURL}) => {
     showNodeView(nodes, map.slots);
+    showTitle();
+    moveFocus(new URL(oldURL).hash);
     scrollTo(0, 0);
     charts.draw();
-    updateKeyCards();
+    for (const name of ["slowlog", "hotkeys"]) {
+        if (!forbidden.has(name)) fill(byId(name)); // they were of other nodes
+    }
+    hurryCards();
 });
-poll();

@@ -209,6 +209,23 @@ export function total(nodes, section, name) {
 }
 
 /**
+ * Count each key at its primary, as DBSIZE does. Unless each slot has one that
+ * answers, estimate the number from the copies.
+ *
+ * @param {RingNode[]} nodes
+ * @param {number} slots
+ */
+export function countKeys(nodes, slots) {
+    /** @param {(node: RingNode) => number | undefined} pick */
+    const sum = pick => nodes.filter(node => node.report && !node.loading)
+        .reduce((all, node) => all + (pick(node) ?? 0), 0);
+    const isExact = sum(({report}) => report?.census?.slots) === slots;
+
+    return {isExact, keys: isExact ? sum(({report}) => report?.census?.keys)
+        : sum(node => node.keys) * slots / sum(node => node.owns)};
+}
+
+/**
  * @param {RingNode} node
  * @returns {number} Of maxmemory; 0 without a limit or an answer.
  */

@@ -1,9 +1,9 @@
 /** One node's own view, at the address #node-NUMBER. */
 
-import {badge, byId, empty, facts, fill, html} from "./dom.js";
+import {badge, byId, facts, fill, html} from "./dom.js";
 import * as format from "./format.js";
 import {labelOf, nameOf} from "./names.js";
-import {address, bar} from "./panels.js";
+import {address, bar, silence} from "./panels.js";
 
 /**
  * @typedef {import("./model.js").RingNode} RingNode
@@ -20,12 +20,23 @@ export function chosenNode() {
 }
 
 /**
+ * A change of the view hides the link that had the focus.
+ *
+ * @param {string} oldHash
+ */
+export function moveFocus(oldHash) {
+    const links = [...byId("nodes").querySelectorAll("a")];
+
+    if (chosenNode() !== undefined) byId("all-nodes").focus();
+    else links.find(link => link.hash === oldHash)?.focus();
+}
+
+/**
  * @param {string} id
  * @param {Fact[]} rows
  */
 function showFacts(id, rows) {
-    fill(byId(id),
-        rows.length === 0 ? empty("The node does not answer.") : facts(rows));
+    fill(byId(id), rows.length === 0 ? silence() : facts(rows));
 }
 
 /**
@@ -76,12 +87,13 @@ function identity(node, slots) {
  */
 function memory(node, info) {
     return [
+        ["Used", ...usage(node.memory_bytes, info.memory.maxmemory)],
         ["Resident", ...usage(info.memory.used_memory_rss,
             info.memory.maxmemory)],
         ["Data", format.bytes(info.memory.used_memory_dataset)],
         ["Saved by compression",
             format.bytes(info.memory.compression_saved_bytes || 0)],
-        ["Keys", format.count(node.keys)],
+        ["Key copies", format.count(node.keys)],
         ["When full", `${info.memory.maxmemory_policy}`],
         ["Evicted", format.plural(info.stats.evicted_keys, "key")],
     ];

@@ -1,9 +1,10 @@
 /** The tables and lists. Each function fills one card. */
 
-import {badge, byId, coloured, empty, fill, html, table} from "./dom.js";
+import {badge, byId, coloured, empty, fill, html, keyed, table} from "./dom.js";
 import * as format from "./format.js";
 import {isFull} from "./model.js";
 import {labelOf, nameOf, withNames} from "./names.js";
+import {signInButton} from "./sign_in.js";
 
 /**
  * @typedef {import("./model.js").RingNode} RingNode
@@ -11,6 +12,7 @@ import {labelOf, nameOf, withNames} from "./names.js";
  * @typedef {import("./dom.js").Child} Child
  */
 
+const DEFAULT_PORT = 6379;
 const SLOW_ENTRIES = 50;
 const LINKS = 50;
 const LINK_SCALE_US = 5000; // the least that fills a bar
@@ -42,7 +44,7 @@ function nodeName(number, label = nameOf(number)) {
 
     element.setAttribute("href", `#node-${number}`);
     element.title = `Number ${number} in logs and in kula-ctl`;
-    return element;
+    return keyed(element, number);
 }
 
 /** @param {string} text */
@@ -52,8 +54,11 @@ function code(text) {
 
 /** @param {string} text If it is long, only its tooltip has all of it. */
 function argument(text) {
-    if (text.length <= ARGUMENT_LENGTH) return code(text);
-    const element = code(`${text.slice(0, ARGUMENT_LENGTH)}\u2026`);
+    const characters = [...text];
+
+    if (characters.length <= ARGUMENT_LENGTH) return code(text);
+    const element =
+        code(`${characters.slice(0, ARGUMENT_LENGTH).join("")}\u2026`);
 
     element.title = format.visible(text);
     return element;
@@ -70,12 +75,19 @@ export function bar(ratio, colour) {
     return html("div", "bar", part);
 }
 
+/** What a card says instead of a node's figures. */
+export function silence() {
+    return empty("The node does not answer.");
+}
+
 /**
+ * @param {string | number} key
  * @param {Child[]} head
  * @param {...Child} body
  */
-function entry(head, ...body) {
-    return html("div", "entry", html("div", "head", ...head), ...body);
+function entry(key, head, ...body) {
+    return keyed(
+        html("div", "entry", html("div", "head", ...head), ...body), key);
 }
 
 /**
@@ -85,6 +97,11 @@ function entry(head, ...body) {
  */
 function field({report}, section, name) {
     return report ? report.info[section][name] : NaN;
+}
+
+/** @param {RingNode} node It has no number until it has joined. */
+function keyOfNode(node) {
+    return node.number || address(node);
 }
 
 /** @param {number} bytes */
@@ -117,18 +134,18 @@ export function showNodes(status, nodes) {
             html("small", "", node.datacenter)]],
         ["Slots held", "number medium",
             node => format.percent(node.owns / status.slots)],
-        ["Keys", "number medium", node => format.count(node.keys)],
+        ["Key copies", "number medium", node => format.count(node.keys)],
         ["Clients", "number wide",
             node => format.count(field(node, "clients", "connected_clients"))],
         ["Cmd/s", "number",
             ({activity}) => format.count(activity ? activity.commands : NaN)],
         ["CPU", "number medium",
             ({activity}) => format.percent(activity ? activity.cpu : NaN)],
-        ["Memory", "number", node => [
-            format.bytes(field(node, "memory", "used_memory_rss")),
+        ["Used memory", "number", node => [
+            format.bytes(node.report ? node.memory_bytes : NaN),
             html("small", "", limitOf(field(node, "memory", "maxmemory"))),
         ]],
-    ], nodes));
+    ], nodes, keyOfNode));
 }
 
 /**
@@ -150,7 +167,7 @@ export function showVitals(status, nodes) {
         ["p99", "number wide", wait("read_p99_us")],
         ["Write", "number", wait("write_mean_us")],
         ["p99", "number wide", wait("write_p99_us")],
-    ], nodes));
+    ], nodes, keyOfNode));
 }
 
 /** @param {RingNode[]} nodes Each pair appears with its slower direction. */
@@ -172,7 +189,7 @@ export function showLinks(nodes) {
             ["", "share medium",
                 ({us}) => bar(us / Math.max(rows[0].us, LINK_SCALE_US), 1)],
             ["Round trip", "number", ({us}) => format.micros(us)],
-        ], rows));
+        ], rows, ({a, b}) => `${a.number} ${b.number}`));
 }
 
 /**
@@ -185,7 +202,7 @@ function transfer(number, job) {
         ? `, about ${format.duration(job.bytes_left / job.bytes_per_s)} left`
         : "";
 
-    return entry([
+    return entry(number, [
         nodeName(number),
         job.kind === "resync" ? "is catching up" : "is receiving slots",
         html("strong", "", format.percent(job.slots_done / slots)),
@@ -206,12 +223,32 @@ export function showTransfers({nodes, topology}) {
 }
 
 /**
+ * Aim a kula-ctl command at the node that serves the page, as kula-ctl status
+ * does. Without an address, it could reach another ring.
+ *
+ * @param {string} command
+ * @param {RingNode[]} nodes
+ */
+function aimed(command, nodes) {
+    const self = nodes.find(node => node.self);
+    const host = self?.host || location.hostname.replace(/[[\]]/g, "");
+    const port = self?.port || DEFAULT_PORT;
+
+    return command.replace(/^kula-ctl/, name => name +
+        (host === "127.0.0.1" ? "" : ` -h ${host}`) +
+        (port === DEFAULT_PORT ? "" : ` -p ${port}`));
+}
+
+/**
  * @param {string} id
  * @param {import("./api.js").Finding[]} findings
+ * @param {RingNode[]} nodes
  */
-export function showFindings(id, findings) {
-    fill(byId(id), ...findings.map(({kind, text, command}) =>
-        html("li", kind, text, ...command ? [" ", code(command)] : [])));
+export function showFindings(id, findings, nodes) {
+    fill(byId(id), ...findings.map(({kind, text, command}) => keyed(
+        html("li", kind, text,
+            ...command ? [" ", code(aimed(command, nodes))] : []),
+        `${kind} ${command}`)));
 }
 
 /** @param {Overview} overview */
@@ -232,15 +269,16 @@ export function showScale({scale}) {
         ["Mean", "number medium", ({mean, unit}) => format.count(mean) + unit],
         ["Marks", "number", ({low, high, unit}) => high === 0 ? "off"
             : `${format.count(low)}\u2013${format.count(high)}${unit}`],
-    ], scale.signals), entry([], html("p", "", withNames(scale.state))));
+    ], scale.signals, ({name}) => name),
+    entry("state", [], html("p", "", withNames(scale.state))));
 }
 
 /** @param {Overview} overview */
 export function showEvents({events = []}) {
-    const rows = events.map(({time_ms, source, action, text}) => entry([
+    const rows = events.map(({time_ms: at, source, action, text}) => entry(at, [
         badge(TONES[action] ?? "", action),
         html("p", "", withNames(text), " ", html("small", "", source)),
-        html("small", "", format.time(time_ms)),
+        html("small", "", format.time(at)),
     ])).reverse();
 
     fill(byId("events"),
@@ -250,9 +288,9 @@ export function showEvents({events = []}) {
 /** @param {import("./api.js").SlowLogs} logs */
 export function showSlowLog({nodes}) {
     const all = nodes.flatMap(({number, slowlog}) =>
-        slowlog.map(slow => ({...slow, number})));
+        slowlog.map(slow => ({...slow, number, key: `${number} ${slow.id}`})));
     const rows = all.sort((a, b) => b.time_s - a.time_s || b.id - a.id)
-        .slice(0, SLOW_ENTRIES).map(slow => entry([
+        .slice(0, SLOW_ENTRIES).map(slow => entry(slow.key, [
             nodeName(slow.number),
             badge("warn", format.micros(slow.duration_us)),
             html("small", "", format.time(slow.time_s * 1000)),
@@ -274,7 +312,20 @@ export function showColocation({colocation = {rules: []}}) {
                     kind)],
             ["Slot", "number", ({slot}) => slot === undefined ? "" : `${slot}`],
             ["Primary", "", ({primary}) => primary ? nodeName(primary) : ""],
-        ], colocation.rules));
+        ], colocation.rules, ({prefix}) => prefix));
+}
+
+/** @param {import("./api.js").HotKey} row */
+function idOfHotKey({db, key_bytes, key}) {
+    return `${db} ${key_bytes} ${key}`;
+}
+
+/** @param {import("./api.js").HotKey} row */
+function nameOfHotKey({key, key_bytes}) {
+    if (key_bytes <= HOT_KEY_NAME_BYTES) return [code(key)];
+    // The server's cut can leave the first bytes of a character.
+    return [code(key.replace(/\\x[c-f][\da-f](\\x[89ab][\da-f]){0,2}$/, "")),
+        "\u2026"];
 }
 
 /** @param {import("./api.js").HotKeys} report */
@@ -283,7 +334,7 @@ export function showHotKeys({nodes}) {
     const sums = new Map();
 
     for (const row of nodes.flatMap(({hotkeys = []}) => hotkeys)) {
-        const id = `${row.db} ${row.key_bytes} ${row.key}`;
+        const id = idOfHotKey(row);
         const sum = sums.get(id) || {...row, reads_per_s: 0, writes_per_s: 0};
 
         sum.reads_per_s += row.reads_per_s;
@@ -295,12 +346,11 @@ export function showHotKeys({nodes}) {
 
     fill(byId("hotkeys"), rows.length === 0 ? empty("No key stands out.")
         : table([
-            ["Key", "", ({key, key_bytes}) =>
-                [code(key), key_bytes > HOT_KEY_NAME_BYTES ? "\u2026" : ""]],
+            ["Key", "", nameOfHotKey],
             ["DB", "number", row => String(row.db)],
             ["Reads/s", "number", row => format.count(row.reads_per_s)],
             ["Writes/s", "number", row => format.count(row.writes_per_s)],
-        ], rows.slice(0, HOT_KEYS)));
+        ], rows.slice(0, HOT_KEYS), idOfHotKey));
 }
 
 /**
@@ -350,8 +400,8 @@ export function showPrefixMemory({nodes}) {
             ["Share", "number",
                 row => format.percent(row.bytes / total("bytes"))],
             ["Memory", "number", row => format.bytes(row.bytes)],
-            ["Keys", "number medium", row => format.count(row.keys)],
-        ], rows));
+            ["Key copies", "number medium", row => format.count(row.keys)],
+        ], rows, ({prefix}) => prefix));
 }
 
 /** @param {{kind: string} | undefined} copy */
@@ -387,7 +437,7 @@ export function showKey(key, {placement, nodes}, members) {
                 return owners.includes(number) ? "owner" : "not an owner";
             }],
             ["In database 0", "", number => describeCopy(copies.get(number))],
-        ], numbers));
+        ], numbers, number => number));
 }
 
 /**
@@ -395,10 +445,8 @@ export function showKey(key, {placement, nodes}, members) {
  * @param {import("./api.js").ApiError} error
  */
 export function showError(id, error) {
-    const link = html("a", "", "Sign in");
-
-    link.setAttribute("href", "login");
-    fill(byId(id), error.message.startsWith("NOAUTH")
-        ? empty(link, " to see keys and commands.")
-        : empty(`Not available: ${error.message}.`));
+    fill(byId(id), error.status === 401
+        ? empty(signInButton(), " to see keys and commands.")
+        : empty(`Not available: ${error.message}. `,
+            error.isDenial ? signInButton("Sign in as another user") : ""));
 }

@@ -2,7 +2,7 @@
 
 import {byId, empty, facts, fill, html} from "./dom.js";
 import * as format from "./format.js";
-import {isFull, memoryShare, total, totalRate} from "./model.js";
+import {countKeys, isFull, memoryShare, total, totalRate} from "./model.js";
 import {labelOf} from "./names.js";
 import {usage} from "./node_view.js";
 
@@ -27,17 +27,31 @@ function memoryTile(nodes) {
     if (!fullest || memoryShare(fullest) === 0) {
         const bytes = total(nodes, "memory", "used_memory_rss");
 
-        return tile("Memory", format.bytes(bytes), "No limit");
+        return tile("Resident memory", format.bytes(bytes), "No limit");
     }
-    return tile("Memory of the fullest node",
+    return tile("Resident memory",
         format.percent(memoryShare(fullest)),
         full > 1 ? `${full} nodes are full`
-            : `${labelOf(fullest)}${full > 0 ? " is full" : ""}`,
+            : `${labelOf(fullest)}${full > 0 ? " is full" : ", the fullest"}`,
         full > 0 ? "warn" : "");
 }
 
-/** @param {RingNode[]} nodes */
-function showTiles(nodes) {
+/**
+ * @param {RingNode[]} nodes
+ * @param {number} slots
+ */
+function keysTile(nodes, slots) {
+    const {isExact, keys} = countKeys(nodes, slots);
+
+    return isExact ? tile("Keys", keys.toLocaleString(), "In all databases")
+        : tile("Keys", format.count(Math.round(keys)), "Estimated from copies");
+}
+
+/**
+ * @param {RingNode[]} nodes
+ * @param {number} slots
+ */
+function showTiles(nodes, slots) {
     const hits = totalRate(nodes, "hits");
     const misses = totalRate(nodes, "misses");
     const [allHits, allMisses, evicted] =
@@ -45,6 +59,7 @@ function showTiles(nodes) {
             name => total(nodes, "stats", name));
 
     fill(byId("tiles"),
+        keysTile(nodes, slots),
         tile("Commands per second", format.count(totalRate(nodes, "commands")),
             `${format.count(totalRate(nodes, "errors"))} errors per second`),
         tile("Hit ratio", format.percent(hits / (hits + misses)),
@@ -113,9 +128,12 @@ function showTier(nodes) {
         ]));
 }
 
-/** @param {RingNode[]} nodes Those that do not answer add nothing. */
-export function showSummary(nodes) {
-    showTiles(nodes);
+/**
+ * @param {RingNode[]} nodes Those that do not answer add nothing.
+ * @param {number} slots
+ */
+export function showSummary(nodes, slots) {
+    showTiles(nodes, slots);
     showHints(nodes);
     showRepair(nodes);
     showTier(nodes);

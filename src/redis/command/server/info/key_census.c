@@ -106,3 +106,23 @@ key_census_print(struct bytes answers, uint32_t slot_count, struct buf *out)
     }
     mem_free(totals);
 }
+
+void
+key_census_reply(const struct cmd_env *env, struct reply *reply)
+{
+    struct totals *totals = mem_must_zero(sizeof(*totals));
+    struct buf answer = {0};
+    double keys = 0;
+
+    (void)key_census_answer(env, false, &answer);
+    if (answer.used > 0) add_answer(totals, buf_bytes(&answer));
+    for (uint32_t db = 0; db < STORE_DBS; db++)
+        keys += totals->dbs[db].keys;
+    reply_map(reply, 2);
+    reply_bulk_str(reply, "slots");
+    reply_int(reply, (int64_t)totals->led);
+    reply_bulk_str(reply, "keys");
+    reply_int(reply, (int64_t)rounded(keys));
+    buf_deinit(&answer);
+    mem_free(totals);
+}

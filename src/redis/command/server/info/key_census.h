@@ -27,5 +27,8 @@ bool key_census_answer(const struct cmd_env *env, bool is_for_self,
 /* Append INFO's lines. Each of the answers is preceded by its length. */
 void key_census_print(struct bytes answers, uint32_t slot_count,
                       struct buf *out);
+/* Reply with a map: the `slots` that this node leads, and their `keys` in all
+ * databases. No slot may be locked. */
+void key_census_reply(const struct cmd_env *env, struct reply *reply);
 
 #endif

@@ -44,7 +44,7 @@ _Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <
                    REQUEST_IMPORT_SOURCE,
                "the scope ends below the last flag");
 
-enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1, from level 10 */
+enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1 */
 
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;

@@ -1,6 +1,5 @@
 #include "coord/keyed.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -61,8 +60,7 @@ is_read_sent_as_write(const struct cmd_call *call)
                                                     call->args[1]);
 }
 
-/* Return true if a script that has stopped here can run in the only set. An
- * older primary would run it without the guard of its log. */
+/* Return true if a script that has stopped here can run in the only set. */
 static bool
 belongs_in_set(const struct coord *coord, const struct op *op,
                const struct cmd_call *call)
@@ -70,7 +68,6 @@ belongs_in_set(const struct coord *coord, const struct op *op,
     const struct sets *sets = coord->ordered.sets;
 
     return op->asker.parent == NULL && local_nest_has_met_key(call->env) &&
-           cmd_has_level(call->env->shared, FEATURE_LEVEL_9) &&
            sets_status(sets)->total == 1 && sets_is_ordered(sets, 0) &&
            !is_read_sent_as_write(call);
 }

@@ -14,7 +14,7 @@
  *
  * A loading node cannot send messages. So an empty DELEGATE frame precedes the
  * REQUEST for its script. The receiver then sends the messages, and its reply
- * waits for them. Release 0.8 skips the frame, and returns the messages.
+ * waits for them.
  */
 #ifndef COORD_OP_OUTBOX_H
 #define COORD_OP_OUTBOX_H

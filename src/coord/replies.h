@@ -21,9 +21,8 @@ enum reply_status {
     /* Higher ones are in enum verdict_of_set. */
 };
 
-/* From level 12, the text of REPLY_AGAIN for a read that the node could route.
- * A loading asker then stays with it, instead of trying one that is further
- * away. */
+/* The text of REPLY_AGAIN for a read that the node could route. A loading asker
+ * then stays with it, instead of trying one that is further away. */
 #define REPLY_HAS_MAP BYTES_LIT("m")
 
 enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };

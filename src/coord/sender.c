@@ -1,6 +1,5 @@
 #include "coord/sender.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/queue/order_rule.h"
 #include "redis/command/subscriber.h"
@@ -10,7 +9,6 @@ static bool
 may_publish_in_log(const struct coord *coord, struct quorum own)
 {
     return !coord_is_alone(coord) &&
-           cmd_has_level(coord->env->shared, FEATURE_LEVEL_9) &&
            sets_status(coord->ordered.sets)->total == 1 &&
            (own.scope != 0 ? own.scope : coord->view->scope) != SCOPE_LOCAL &&
            lanes_carry_messages(coord->env->shared->hub);

@@ -125,8 +125,6 @@ void worker_turn_end(struct worker *worker);
  * this node has no links to others. Before the loops run. */
 void node_begin_load(struct node *node);
 void node_end_load(struct node *node); /* any thread */
-/* Return true if it had yet to found or join a ring when it started. */
-bool node_is_new(const struct node *node);
 /* Keep the node loading, for at most 3 s, while its ceiling is in the future.
  * Call it before the loops run. */
 void node_await_ceiling(struct node *node, int64_t now_ms, int64_t wall_ms);

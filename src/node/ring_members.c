@@ -189,12 +189,6 @@ ring_members_start(struct ring *ring, const struct node_config *node_config)
     ring->link.started_ms = node_config->ring->now_ms;
 }
 
-bool
-node_is_new(const struct node *node)
-{
-    return node->ring != NULL && node->ring->is_first_run;
-}
-
 void
 ring_members_end(struct ring *ring)
 {

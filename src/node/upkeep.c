@@ -156,9 +156,9 @@ set_purge_bound(struct worker *worker)
     }
     ring_leave(worker);
     ring->sets_committed_through.bits = bound;
-    folding_set_bounds(ring->node->shared.store, (struct stamp){bound},
-                       cmd_has_level(&ring->node->shared, FEATURE_LEVEL_12),
-                       worker->env->wall_ms);
+    if (cmd_has_level(&ring->node->shared, FEATURE_LEVEL_FLOOR))
+        folding_set_bounds(ring->node->shared.store, (struct stamp){bound},
+                           worker->env->wall_ms);
     /* Each set's own horizon decides. */
     store_set_purge_bound(ring->node->shared.store, (struct stamp){UINT64_MAX});
 }

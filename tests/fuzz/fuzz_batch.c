@@ -41,7 +41,8 @@ read_request(struct bytes text)
     for (uint32_t i = 0; i < batch.count; i++) {
         const struct cmd_batch_command *command = &batch.commands[i];
 
-        ASSERT(command->spec->batch_level != 0 && command->first_arg > 0);
+        ASSERT(command->spec->batching != CMD_BATCHING_NEVER &&
+               command->first_arg > 0);
         ASSERT(command->first_arg + command->arg_count <= (int)last);
         if (command->order & CMD_BATCH_EARLY)
             ASSERT(args[command->first_arg + command->arg_count].size == 8);

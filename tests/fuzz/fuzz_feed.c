@@ -100,7 +100,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum topic_kind kind;
 
     enable_events(hub);
-    hub_set_ring(hub, &(struct hub_ring){1, false, &member, 1, false}, time);
+    hub_set_ring(hub, &(struct hub_ring){1, false, &member, 1}, time);
     hub_add_client(hub, &client);
     for (kind = 0; kind < TOPIC_KEY; kind++)
         ASSERT(hub_subscribe(hub, 0, kind, name));

@@ -1,6 +1,5 @@
 #include "coord/one_set/flush.h"
 
-#include "base/feature_level.h"
 #include "base/number.h"
 #include "coord/state.h"
 #include "storage/store/reclaim.h"
@@ -177,8 +176,6 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
                   const struct local_set *local, bool is_provisional)
 {
     struct flush flush = {0};
-    bool is_lazy =
-        !is_provisional && cmd_has_level(coord->env->shared, FEATURE_LEVEL_5);
     uint32_t served = 0;
 
     (void)read_flush(coord, call, &flush);
@@ -187,7 +184,7 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
         if (local->slots[i] < flush.from || local->slots[i] >= flush.until)
             continue;
         flush_slot(coord, local->slots[i], flush.db,
-                   mint_floor(coord, local->slots[i]), is_lazy);
+                   mint_floor(coord, local->slots[i]), !is_provisional);
         served++;
     }
     reply_array(call->reply, 2);

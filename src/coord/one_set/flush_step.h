@@ -4,7 +4,7 @@
  *     kula.flush step
  *
  *     step   u8 enum flush_phase | varint database + 1 | u64 flush | u64 set |
- *            u64 floor | bytes others | [u8 1: sparse, from level 6]
+ *            u64 floor | bytes others | [u8 1: sparse]
  *
  * The reply is FLUSH_REFUSED, or the flush's floor as an integer. A hold is a
  * prepare in the set's ledger that locks the database. Its command is the step.

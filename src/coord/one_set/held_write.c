@@ -1,6 +1,5 @@
 #include "coord/one_set/held_write.h"
 
-#include "base/feature_level.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
@@ -166,9 +165,7 @@ held_write_add_position(const struct coord *coord, struct op *op)
     const struct ring_view *view = coord->view;
     uint32_t asker = coord_link_of(op->asker.link)->number;
 
-    if (!op->set.is_foreign || op->set.tenure == 0 ||
-        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_11))
-        return false;
+    if (!op->set.is_foreign || op->set.tenure == 0) return false;
     if (!op->set.is_written &&
         ring_view_dc(view, asker) == ring_view_dc(view, view->self) &&
         !(op->asker.hops > 1 && op->touched_count > 0 &&

@@ -3,7 +3,7 @@
  * acknowledged, although their primary is in another data centre.
  *
  * Under scope local, such reads use a copy that no write waits for, and a reply
- * can overtake its entry. So from level 11, the reply names the entry:
+ * can overtake its entry. So the reply names the entry:
  *
  *     REPLY payload: u8 SET_WRITTEN | reply | position (replies.h)
  *

@@ -26,11 +26,9 @@ own_reads_note_reply(struct coord *coord, const struct op *op)
     if (op->asker.hops > 0 && op->asker.parent != NULL)
         op->asker.parent->set.holder = op->set.holder;
     /* The holder marks them too: it may find the primary before the client's
-     * node does, and must not pass the next write on ahead of this one. A mark
-     * can move to any node, which must then understand it. */
+     * node does, and must not pass the next write on ahead of this one. */
     if (op->is_write &&
-        (op->asker.hops == 0 || op->set.holder == coord_self(coord)) &&
-        cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
+        (op->asker.hops == 0 || op->set.holder == coord_self(coord)))
         mark_slots(coord, op);
 }
 
@@ -45,8 +43,7 @@ own_reads_note_answer(struct coord *coord, const struct op *op, uint32_t node,
     /* Only a numbered write proves a quorum, and only others use the relay. */
     if (LIKELY(is_served ? !is_numbered : op->set.id != 0) ||
         op->touched_count == 0 || coord_is_alone(coord) ||
-        LIKELY(sets_is_ordered(sets, op->touched->slot)) ||
-        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
+        LIKELY(sets_is_ordered(sets, op->touched->slot)))
         return;
     waiting_lock(coord);
     sets_note_relay(sets, sets_id(sets, op->touched->slot), node, is_served);

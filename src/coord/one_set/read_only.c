@@ -1,6 +1,5 @@
 #include "coord/one_set/read_only.h"
 
-#include "base/feature_level.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/one_set/scope.h"
@@ -71,7 +70,7 @@ read_only_convert(const struct coord *coord, struct queue_item *item,
     struct wire_reader args = wire_reader(buf_bytes(&item->data));
     struct buf renamed = {0};
 
-    if (name == NULL || !cmd_has_level(call->env->shared, FEATURE_LEVEL_6) ||
+    if (name == NULL ||
         !(has_equal_quorum(coord, item) || may_stay_local(coord, item)) ||
         buf_reserve(&renamed, item->data.used + strlen(name)) != ERR_OK)
         return false;

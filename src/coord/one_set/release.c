@@ -1,6 +1,5 @@
 #include "coord/one_set/release.h"
 
-#include "base/feature_level.h"
 #include "bus/wire.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/sequences.h"
@@ -37,9 +36,7 @@ release(struct coord *coord, uint64_t set, const struct rset_request *last)
     if (!is_known || route.primary == RING_NOBODY) return false;
     if (route.primary == coord_self(coord))
         return release_here(coord, set, last);
-    if (!cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) ||
-        !coord_link_is_usable(coord, route.primary))
-        return false;
+    if (!coord_link_is_usable(coord, route.primary)) return false;
     link = coord_link_to(coord, route.primary);
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_varint(&link->out, set);

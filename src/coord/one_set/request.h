@@ -14,7 +14,7 @@
 
 enum request_option {
     REQUEST_CANCEL = 1,
-    REQUEST_PUBLISH = 2, /* from level 9 */
+    REQUEST_PUBLISH = 2,
 };
 
 static inline void

@@ -194,8 +194,6 @@ run_read(struct coord *coord, struct op *op, struct cmd_call *call)
     struct set_route route;
 
     if (set_read_run(coord, op, call, &outcome)) return outcome;
-    if (op->batch != NULL && !op->batch->is_divisible)
-        return dissolve(coord, op);
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
     if (!find_route(coord, op->set.id, &route))

@@ -9,8 +9,7 @@
 /* ---- Which commands run ---- */
 
 static bool
-survives(const struct coord *coord, const struct cmd_spec *write,
-         enum late_cause cause)
+survives(const struct cmd_spec *write, enum late_cause cause)
 {
     /* None of these replaces a value. */
     static const char *const additions[] = {
@@ -19,8 +18,7 @@ survives(const struct coord *coord, const struct cmd_spec *write,
         "decrby", "hincrby",  "hincrbyfloat", "zincrby",
         "expire", "expireat", "pexpire",      "pexpireat"};
 
-    if (write->classify == write_class_delete)
-        return cmd_has_level(coord->env->shared, FEATURE_LEVEL_8);
+    if (write->classify == write_class_delete) return true;
     for (size_t i = 0; i < ARRAY_LEN(additions); i++) {
         if (strcmp(write->name, additions[i]) == 0)
             return cause == LATE_SUSPENSION;
@@ -68,7 +66,7 @@ mark_late(struct coord *coord, struct client_queue *queue,
                                  : (struct lateness){cause, coord_now(coord)};
     for (struct queue_item *item = queue->open; item; item = item->next) {
         if (item->state == QUEUE_ANSWERED || !writes(item)) continue;
-        if (!survives(coord, item->spec, queue->late.cause) ||
+        if (!survives(item->spec, queue->late.cause) ||
             !late_delete_admit(client != NULL ? &client->late_keys : &keys,
                                item)) {
             drop_from(coord, queue, item->serial);
@@ -97,7 +95,7 @@ abandoned_admits(void *self, const struct cmd_call *call)
     if (client->ops != NULL) mark_late(coord, client->ops, client->late.cause);
     if (client->flags & CLIENT_KILLED) return false;
     if (!changes_state(call)) return true;
-    if (survives(coord, call->spec, client->late.cause)) {
+    if (survives(call->spec, client->late.cause)) {
         /* It depends on what the deletes before it spare. */
         if (client->ops != NULL && client->ops->has_late_delete &&
             !late_delete_replaces(call->spec))

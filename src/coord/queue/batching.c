@@ -41,8 +41,7 @@ add_command(struct op *op, struct queue_item *item, uint8_t *index)
 {
     struct set_batch *batch = op->batch;
     struct bytes request = queue_item_request(item);
-    uint8_t *pair =
-        &index[1 + (1U + batch->is_divisible) * batch->command_count];
+    uint8_t *pair = &index[1 + 2 * batch->command_count];
 
     pair[0] = (uint8_t)item->arg_count;
     pair[1] = 0;
@@ -79,9 +78,7 @@ put_logged(struct op *op, uint8_t *index)
 static void
 put_reads(const struct coord *coord, struct op *op, uint8_t *index)
 {
-    bool may_share = op->batch->is_divisible &&
-                     !(notify_listening(coord->env) & EVENTS_MISS);
-    bool may_depend = cmd_has_level(coord->env->shared, FEATURE_LEVEL_8);
+    bool may_share = !(notify_listening(coord->env) & EVENTS_MISS);
     const struct queue_item *latest[TWINS] = {0};
 
     for (struct queue_item *item = op->batch->first, *previous = NULL;
@@ -99,7 +96,7 @@ put_reads(const struct coord *coord, struct op *op, uint8_t *index)
             continue;
         }
         pair = add_command(op, item, index);
-        if (follows && may_depend && previous->command + 1 == item->command)
+        if (follows && previous->command + 1 == item->command)
             pair[1] = CMD_BATCH_READ_DEPENDS;
     }
 }
@@ -117,9 +114,8 @@ put_commands(const struct coord *coord, struct op *op,
     } else {
         put_reads(coord, op, index);
     }
-    if (batch->is_divisible) index[0] |= CMD_BATCH_DIVISIBLE;
-    wire_put_bytes(&op->args, bytes_of(index, 1 + (1U + batch->is_divisible) *
-                                                      batch->command_count));
+    index[0] |= CMD_BATCH_DIVISIBLE;
+    wire_put_bytes(&op->args, bytes_of(index, 1 + 2 * batch->command_count));
 }
 
 static struct op *

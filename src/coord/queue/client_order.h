@@ -13,8 +13,8 @@
  * again.
  *
  * Across slots, a command waits for the replies of the ranks that it follows
- * (ranking.h). From feature level 6, it rides behind them instead if all are in
- * one chain of batches to its own set.
+ * (ranking.h). It rides behind them instead if all are in one chain of batches
+ * to its own set.
  */
 #ifndef COORD_QUEUE_CLIENT_ORDER_H
 #define COORD_QUEUE_CLIENT_ORDER_H

@@ -35,8 +35,7 @@ static bool
 is_worth_trying(const struct coord *coord, const struct queue_item *item)
 {
     if (item->kind.set == 0 || (item->spec->flags & CMD_HEAD) ||
-        item->key_count > KEYS_MAX || item->data.used > ARGS_BYTES_MAX ||
-        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_8))
+        item->key_count > KEYS_MAX || item->data.used > ARGS_BYTES_MAX)
         return false;
     for (uint32_t i = 0; i < item->key_count; i++) {
         if (own_write_of(&item->keys[i]) != NULL ||

@@ -122,7 +122,6 @@ late_delete_convert(const struct coord *coord, struct op *op,
     struct buf args = {0};
 
     ASSERT(late_delete_replaces(op->spec) && !op_has(op, OP_HAS_RUN));
-    ASSERT(cmd_has_level(coord->env->shared, FEATURE_LEVEL_8));
     if (buf_reserve(&args, op_args_bytes(call) + (size_t)call->arg_count *
                                                      NUMBER_INT_ROOM) != ERR_OK)
         return false;

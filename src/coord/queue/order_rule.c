@@ -5,7 +5,6 @@
  */
 #include "coord/queue/order_rule.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 #include "config/choices.h"
 
@@ -32,7 +31,6 @@ order_rule_is_chain(const struct coord *coord, const struct client *client)
 
     if (order != ORDER_LOOSE) return order == ORDER_STRICT;
     if (coord_is_alone(coord) ||
-        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_8) ||
         (scope != 0 ? scope : view->scope) == SCOPE_LOCAL)
         return false;
     map = ring_view_map(view);

@@ -1,5 +1,5 @@
 /*
- * format.h - the frame READS and its answer, from feature level 7.
+ * format.h - the frame READS and its answer.
  *
  *     READS   for each read: u8 further askers | u8 protocol | u8 database |
  *             u8 enum request_flag | u8 argument count |

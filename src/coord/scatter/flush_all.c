@@ -1,6 +1,5 @@
 #include "coord/scatter/flush_all.h"
 
-#include "base/feature_level.h"
 #include "coord/execute.h"
 #include "coord/one_set/flush.h"
 #include "coord/op.h"
@@ -68,8 +67,7 @@ flush_all_run(struct coord *coord, struct routing *routing,
     (void)op_keep_call(coord, routing, call);
     if (!split_writes_admit(coord, routing->op))
         return outcome_wait(routing->op, WAIT_PAUSE);
-    if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0 &&
-        atomic_flush_start(coord, routing->op, call, db, &outcome))
+    if (from == 0 && atomic_flush_start(coord, routing->op, call, db, &outcome))
         return outcome;
     parts = set_flush_parts(coord, call, db, from, until);
     op_outbox_flush(routing->op);

@@ -1,8 +1,8 @@
 /*
  * flush_all.h - FLUSHALL and FLUSHDB in a ring.
  *
- * atomic_flush.h is the normal way. Below feature level 5, or in sloppy mode
- * while a set has no quorum, the flush is mergeable instead:
+ * atomic_flush.h is the normal way. In sloppy mode, while a set has no quorum,
+ * the flush is mergeable instead:
  *
  * Each replica set logs new floors for its slots (one_set/flush.h). The command
  * is repeated until every slot has been served. With many keys it covers one

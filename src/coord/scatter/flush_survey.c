@@ -1,6 +1,5 @@
 #include "coord/scatter/flush_survey.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/host/forks/handoff.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -11,10 +10,8 @@ flush_survey_parts(const struct coord *coord)
 {
     const struct ring_map *map = ring_view_map(coord->view);
     const struct bytes name = BYTES_LIT("kula.delivered");
-    struct parts *parts;
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
 
-    if (!cmd_has_level(coord->env->shared, FEATURE_LEVEL_6)) return NULL;
-    parts = parts_new(JOIN_TRANSACTION, 2);
     for (uint32_t node = 1; node < RING_NUMBERS; node++) {
         if (!ring_map_has_member(map, node)) continue;
         if (!coord_link_is_usable(coord, node)) {

@@ -95,8 +95,7 @@ scan_window_plan(struct coord *coord, const struct cmd_call *call,
     };
     struct parts *parts;
 
-    if (!cmd_has_level(coord->env->shared, FEATURE_LEVEL_6) ||
-        window.cursor >> 32 >= coord->view->slot_count ||
+    if (window.cursor >> 32 >= coord->view->slot_count ||
         !measure(coord, call->client->db, count, &window))
         return NULL;
     parts = scan_window_requests(coord, call, JOIN_WINDOW, window, count);

@@ -78,8 +78,7 @@ answer_step(struct cross *cross, const struct cmd_call *call,
     outbox_take(call->env, mark, &outbox);
     if (step->is_answered) {
         key->is_seen = true;
-        key->has_read_copy |= is_use(call->spec) &&
-                              cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
+        key->has_read_copy |= is_use(call->spec);
         step->needs_room = false;
         step->reply = cross_keep(cross, &cross->answers, buf_bytes(&reply.out));
         step->outbox = cross_keep(cross, &cross->answers, buf_bytes(&outbox));

@@ -51,9 +51,8 @@ has_missed_enough(struct cross *cross, const struct cmd_call *call)
 static bool
 begin(struct cross *cross, const struct cmd_call *call)
 {
-    if (!cross->has_level_6 || cross->has_committed ||
-        cross->dry_runs == DRY_RUNS_MAX || coord_is_alone(cross->coord) ||
-        store_external_count(call->store) > 0 ||
+    if (cross->has_committed || cross->dry_runs == DRY_RUNS_MAX ||
+        coord_is_alone(cross->coord) || store_external_count(call->store) > 0 ||
         !(cross_ahead_is_looping(cross, call) ||
           has_missed_enough(cross, call)))
         return false;

@@ -195,8 +195,7 @@ prepare(const struct commit *commit)
 
         if (!prepares(commit, i)) continue;
         cross_short_note_reply(cross, i, reply);
-        if (cross->limits.has_level_5)
-            cross_sites(cross)[i].moment = branch_moment_of(reply);
+        cross_sites(cross)[i].moment = branch_moment_of(reply);
         /* It has no prepare, so the abort need not go there. */
         if (request_was_refused(reply)) cross_sites(cross)[i].set = 0;
         at++;

@@ -6,7 +6,6 @@
 #include "coord/txn/cross_plan.h"
 
 #include "base/ascii.h"
-#include "base/feature_level.h"
 #include "base/number.h"
 #include "base/ticks.h"
 #include "coord/one_set/waiting.h"
@@ -575,7 +574,7 @@ list_exports(struct cross *cross, const struct plan *plan, const bool *runs,
 }
 
 /*
- * A semi-join for intersections and differences, at level 6.
+ * A semi-join for intersections and differences.
  *
  * If a small source has every member of the result, it goes to the primaries of
  * the large ones. They send back only the members that they share with it.
@@ -624,8 +623,7 @@ find_filter(const struct cross *cross, const struct plan *plan)
     uint32_t site = CROSS_NOWHERE, filter, i;
 
     if (bound == SPAN_UNBOUNDED || count <= first ||
-        count > SPAN_FILTERED_KEYS_MAX ||
-        !cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6))
+        count > SPAN_FILTERED_KEYS_MAX)
         return KEY_SET_NONE;
     filter = keys[first].key;
     for (i = first; i < count && bound == SPAN_WITHIN_EACH; i++) {
@@ -685,9 +683,7 @@ count_in_parts(struct cross *cross, const struct plan *plan, const bool *runs,
     struct cross_export part = {.key = find_filter(cross, plan)};
     char reached[sizeof(":4294967295\r\n")];
 
-    if (limit == 0 || limit > UINT32_MAX || count == 0 ||
-        !cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_9))
-        return false;
+    if (limit == 0 || limit > UINT32_MAX || count == 0) return false;
     (void)snprintf(reached, sizeof(reached), ":%u\r\n", (uint32_t)limit);
     if (part.key == KEY_SET_NONE) part.key = exports[0].key;
     part.range.ends = FIRST_ENDS * limit;
@@ -725,8 +721,7 @@ fetch_exports(struct cross *cross, const struct plan *plan,
 {
     struct cross_export filter = {.key = find_filter(cross, plan)};
 
-    if (cross->limits.has_level_5 && large_copy_is_possible(plan->call->spec) &&
-        plan_count(plan) == 2) {
+    if (large_copy_is_possible(plan->call->spec) && plan_count(plan) == 2) {
         cross_preload_stage(cross, plan_keys(plan)[0].key,
                             plan_keys(plan)[1].key, exports, count);
     } else if (filter.key != KEY_SET_NONE) {
@@ -766,8 +761,7 @@ selecting_site(const struct cross *cross, const struct plan *plan, uint32_t *to)
     uint64_t most = 0, at_destination = 0;
     uint32_t site = CROSS_NOWHERE, i;
 
-    if (!cross->limits.has_level_5 ||
-        !span_selects(plan->call->spec, plan_count(plan), to))
+    if (!span_selects(plan->call->spec, plan_count(plan), to))
         return CROSS_NOWHERE;
     for (i = 0; i < plan_count(plan); i++) {
         const struct cross_key *key = &cross_keys(cross)[keys[i].key];

@@ -27,8 +27,7 @@ parse(const struct cross *cross, struct cmd_call call, uint64_t *cursor,
     struct reply error;
     bool is_valid;
 
-    if (!call.is_in_script || !cross->has_level_6 ||
-        coord_is_alone(cross->coord) ||
+    if (!call.is_in_script || coord_is_alone(cross->coord) ||
         ring_view_map(cross->coord->view) == NULL ||
         strcmp(call.spec->name, "scan") != 0)
         return false;

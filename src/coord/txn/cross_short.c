@@ -1,6 +1,5 @@
 #include "coord/txn/cross_short.h"
 
-#include "base/feature_level.h"
 #include "cluster/replication/host/sets.h"
 
 enum {
@@ -170,8 +169,7 @@ cross_short_begin(struct cross *cross)
 
     if (cross->needs_leases || cross->attempts > (writes ? ATTEMPTS_MAX : 1) ||
         !op_is_plain_exec(cross->op) || coord_is_alone(coord) ||
-        store_has_stubs(coord->store) ||
-        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_5))
+        store_has_stubs(coord->store))
         return;
     for (uint32_t i = 0; i < cross->key_set.count && cross_is_running(cross);
          i++)

@@ -186,7 +186,7 @@ read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
     numbers = request_numbers(&request->keys, &count);
     cross_copies_read(cross, numbers, count, &rest);
     note_fence(cross, cross_sites(cross)[site].number, wire_u64(&rest));
-    if (cross_uses_copies(cross))
+    if (cross->flags & BRANCH_SCRIPT)
         note_room(cross, numbers, count, wire_u8(&rest) != 0);
     if (rest.is_bad) cross_abandon(cross, CROSS_FAILED);
 }

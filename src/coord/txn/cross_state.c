@@ -1,7 +1,6 @@
 #include "coord/txn/cross_state.h"
 
 #include "base/err.h"
-#include "base/feature_level.h"
 #include "base/hash.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/waiting.h"
@@ -11,9 +10,6 @@
 
 /* Of any one buffer. A request must fit a frame. */
 #define BUFFER_BYTES_MAX ((size_t)1 << 30)
-
-/* Below level 6, a primary does not limit the bytes of its copies. */
-enum { COPIES_MAX_LEVEL_5 = 32 };
 
 void
 cross_abandon(struct cross *cross, enum cross_ending ending)
@@ -122,21 +118,13 @@ cross_add_declared_keys(struct cross *cross)
         (void)cross_add_key(cross, &keys[i]);
 }
 
-bool
-cross_uses_copies(const struct cross *cross)
-{
-    return (cross->flags & BRANCH_SCRIPT) && cross->limits.has_level_5;
-}
-
 /* Staging a key of this node would also send the steps of all other sites. */
 bool
 cross_wants_copy(const struct cross *cross, uint32_t key)
 {
     uint32_t primary = cross_sites(cross)[cross_keys(cross)[key].site].number;
 
-    return cross_uses_copies(cross) && primary != RING_NOBODY &&
-           (cross->has_level_6 ||
-            (key < COPIES_MAX_LEVEL_5 && primary != coord_self(cross->coord)));
+    return (cross->flags & BRANCH_SCRIPT) && primary != RING_NOBODY;
 }
 
 void
@@ -318,8 +306,6 @@ cross_reset(struct cross *cross)
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
     cross->first_pending = cross->dry_work = 0;
-    cross->has_level_6 =
-        cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6);
     cross->compacted_bytes = cross->sifted_bytes = 0;
     cross->effects = (struct effects_meter){0};
 }

@@ -155,7 +155,6 @@ struct cross {
     bool needs_room, is_rolled_back;
     uint64_t timeline; /* of this attempt; 0: it has run no function */
     bool is_short;     /* it has taken no leases: cross_short.h */
-    bool has_level_6;
     bool is_walking;   /* it waits for SCAN, KEYS or the like */
     uint32_t dry_work; /* cross_dry.h */
     size_t copy_bytes;
@@ -237,8 +236,6 @@ struct extent cross_keep(struct cross *cross, struct buf *buf,
                          struct bytes bytes);
 /* Return the key's position, or KEY_SET_NONE if the attempt was abandoned. */
 uint32_t cross_add_key(struct cross *cross, const struct store_key *key);
-/* Return true if the present attempt is a script's, and may use copies. */
-bool cross_uses_copies(const struct cross *cross);
 /* Return true if KULA.STAGE asks for a copy of a key that has a site. */
 bool cross_wants_copy(const struct cross *cross, uint32_t key);
 void cross_drop_copies(struct cross *cross);

@@ -160,7 +160,7 @@ phases_note(struct execution *exec, const struct cmd_call *call,
     }
     if (head.phase == PHASE_PREPARE) {
         write_prepare(out, note, call,
-                      head.limits.has_level_5 ? branch_moment_of(reply) : 0);
+                      head.limits.has_old_rules ? 0 : branch_moment_of(reply));
     } else {
         ledger_note_write(out, &note);
     }

@@ -3,7 +3,6 @@
  */
 #include "coord/txn/transaction.h"
 
-#include "base/feature_level.h"
 #include "config/settings.h"
 #include "coord/execute.h"
 #include "coord/keyed.h"
@@ -121,8 +120,7 @@ run_spanning(struct coord *coord, struct routing *routing,
     }
     stat_add(&coord->stats.exec_spanning);
     call->is_taken = true;
-    if (!is_mixed && !(packed->spec->flags & CMD_ANY_KEYS) &&
-        cmd_has_level(coord->env->shared, FEATURE_LEVEL_5)) {
+    if (!is_mixed && !(packed->spec->flags & CMD_ANY_KEYS)) {
         outcome = client_order_take(coord, routing, packed)
                       ? outcome_none()
                       : cross_run(coord, routing, packed);

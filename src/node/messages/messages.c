@@ -495,12 +495,6 @@ is_joining(const struct worker *worker)
            worker->bus->peer_count + worker->bus->seed_count > 0;
 }
 
-static bool
-is_mixed(const struct worker *worker)
-{
-    return !cmd_has_level(worker->env->shared, FEATURE_LEVEL_10);
-}
-
 static void
 report_members(struct worker *worker)
 {
@@ -523,7 +517,7 @@ report_members(struct worker *worker)
     read_events(worker->node); /* a joining node has just learnt them */
     hub_set_ring(hub_of(worker),
                  &(struct hub_ring){ring->view->self, is_joining(worker),
-                                    members, count, is_mixed(worker)},
+                                    members, count},
                  time_of(worker));
     mem_free(members);
 }
@@ -536,8 +530,8 @@ ship(struct worker *worker)
     const struct bus *bus = worker->bus;
 
     if (bus != NULL) {
-        uint64_t view = ((uint64_t)bus->epoch + bus->roster) << 2 |
-                        (uint64_t)is_mixed(worker) << 1 | is_joining(worker);
+        uint64_t view =
+            ((uint64_t)bus->epoch + bus->roster) << 1 | is_joining(worker);
 
         if (view != messages->ring_view) report_members(worker);
         messages->ring_view = view;

@@ -902,9 +902,6 @@ look_after_log(struct worker *worker, struct log *log)
     log_stats(log, &stats);
     look_at_save(worker, log, state, &stats);
     log_limit_unsynced(log, disk_limit_unsynced(worker->node->shared.settings));
-    disk_tier_allow_changes(
-        worker->env->shared->store,
-        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6));
     disk_limit_tick(worker, &stats, live_bytes(worker));
     write_missed(worker, log);
     /* the disk lost a part of what a rewrite has written: begin again */

@@ -23,7 +23,8 @@ spec_of(const struct bytes *args, uint32_t count, uint32_t most)
     const struct cmd_spec *spec =
         count >= 2 && count <= most ? cmd_find(args, count) : NULL;
 
-    return spec != NULL && spec->batch_level != 0 && cmd_has_arity(spec, count)
+    return spec != NULL && spec->batching != CMD_BATCHING_NEVER &&
+                   cmd_has_arity(spec, count)
                ? spec
                : NULL;
 }
@@ -49,8 +50,8 @@ cmd_batch_count(struct bytes index)
 {
     size_t count;
 
-    if (index.size == 0) return 0;
-    count = (index.size - 1) / (*index.data & CMD_BATCH_DIVISIBLE ? 2 : 1);
+    if (index.size == 0 || !(*index.data & CMD_BATCH_DIVISIBLE)) return 0;
+    count = (index.size - 1) / 2;
     return count <= CMD_BATCH_MAX ? (uint32_t)count : 0;
 }
 
@@ -59,19 +60,17 @@ cmd_batch_read(struct cmd_batch *batch, const struct bytes *args,
                uint32_t arg_count)
 {
     struct bytes index = args[arg_count - 1];
-    const uint8_t *item = (const uint8_t *)index.data;
     const struct cmd_spec *spec = NULL;
     bool is_logged = args->size == cmd_batch_name(true).size;
-    uint32_t at = 1, step;
+    uint32_t at = 1;
 
     batch->count = cmd_batch_count(index);
     if (batch->count == 0) return false;
-    batch->is_divisible = (*item++ & CMD_BATCH_DIVISIBLE) != 0;
     batch->has_reads = false;
-    step = 1 + batch->is_divisible;
-    for (uint32_t i = 0; i < batch->count; i++, item += step) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const uint8_t *item = (const uint8_t *)index.data + 1 + 2 * (size_t)i;
         uint32_t most = arg_count - 1 - at;
-        uint8_t extra = batch->is_divisible ? item[1] : 0;
+        uint8_t extra = item[1];
 
         if (i == 0 || item[0] > most ||
             !is_like(&batch->commands[i - 1], args, at, item[0]))

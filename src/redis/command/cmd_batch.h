@@ -14,15 +14,11 @@
  * cmd_batch_fate in place of the time. So are all later commands
  * on its slots. If nothing can run, it ends as CMD_SPANNING instead.
  *
- * From feature level 6, KULA.BATCH has an enum cmd_batch_order in place of the
- * further askers.
+ * KULA.BATCH has an enum cmd_batch_order in place of the further askers.
  *
- * From level 8, a read with CMD_BATCH_EARLY has one more argument than its
- * count says: the u64 cmd_batch_version() that its client's node has read. If
- * that still holds, it does not run, and its reply is CMD_BATCH_UNCHANGED.
- *
- * Feature level 4 has no CMD_BATCH_DIVISIBLE. Its index has only the argument
- * counts, and its batches run whole or not at all.
+ * A read with CMD_BATCH_EARLY has one more argument than its count says: the
+ * u64 cmd_batch_version() that its client's node has read. If that still holds,
+ * it does not run, and its reply is CMD_BATCH_UNCHANGED.
  */
 #ifndef REDIS_COMMAND_CMD_BATCH_H
 #define REDIS_COMMAND_CMD_BATCH_H
@@ -31,14 +27,13 @@
 
 enum {
     CMD_BATCH_MAX = 255,
-    CMD_BATCH_MAX_LEVEL_4 = 64,
     /* Every copy logs a read's reply. Up to this size, that costs less than the
      * round trips in which the read would wait for its client's writes. */
     CMD_BATCH_LOGGED_READ_MAX = 64 * 1024,
-    CMD_BATCH_DIVISIBLE = 0x80,
+    CMD_BATCH_DIVISIBLE = 0x80, /* a batch without it is refused */
     CMD_BATCH_PARTIAL = 1,
-    /* From level 8, for the further askers: there are none, and the read is
-     * skipped if the previous one is. */
+    /* For the further askers: there are none, and the read is skipped if the
+     * previous one is. */
     CMD_BATCH_READ_DEPENDS = 255,
 };
 
@@ -60,7 +55,7 @@ enum cmd_batch_fate {
 /* The batch that a worker has last located: cmd_env.batch. */
 struct cmd_batch {
     uint32_t count;
-    bool is_divisible, has_reads;
+    bool has_reads;
     struct cmd_batch_command {
         const struct cmd_spec *spec;
         uint16_t first_arg, first_key;
@@ -80,9 +75,9 @@ cmd_batch_has_phases(const struct cmd_batch *batch)
 
 /* For the columns of struct cmd_spec. */
 bool cmd_batch_is_repeatable(const struct cmd_spec *row);
-uint8_t cmd_batch_level_of(const struct cmd_spec *row);
+enum cmd_batching cmd_batch_class_of(const struct cmd_spec *row);
 /* Return true if a batch can hold this call. */
-bool cmd_batch_takes(const struct cmd_call *call, bool is_divisible);
+bool cmd_batch_takes(const struct cmd_call *call);
 struct bytes cmd_batch_name(bool is_write);
 
 /* Return the number of commands, or 0 if the index is malformed. */

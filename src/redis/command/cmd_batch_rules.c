@@ -1,17 +1,14 @@
 /*
- * Which commands a batch can hold, at each feature level.
+ * Which commands a batch can hold.
  */
 #include "redis/command/cmd_batch.h"
 
-#include "base/feature_level.h"
-#include "redis/command/disk_values.h"
 #include "redis/command/txn/nested.h"
 #include "redis/command/txn/packed.h"
 
-/* The writes of level 4. Their replies are short, and they need little more
- * memory than their arguments. */
+/* The writes that need little more memory than their arguments. */
 /* clang-format off */
-static const char *const writes[] = {
+static const char *const small_writes[] = {
     "set", "setnx", "setex", "psetex", "append",
     "incr", "incrby", "incrbyfloat", "decr", "decrby",
     "expire", "expireat", "pexpire", "pexpireat", "persist",
@@ -23,29 +20,29 @@ static const char *const writes[] = {
 /* clang-format on */
 
 /* Commands that combine whole values, such as SUNION, may take long. */
-uint8_t
-cmd_batch_level_of(const struct cmd_spec *row)
+enum cmd_batching
+cmd_batch_class_of(const struct cmd_spec *row)
 {
-    if (nested_is_script(row)) return FEATURE_LEVEL_6;
+    if (nested_is_script(row)) return CMD_BATCHING_LARGE;
     if (row->key_shape == CMD_KEYS_NONE ||
         (row->flags & (CMD_ANY_KEYS | CMD_BLOCKING | CMD_ADMIN)))
-        return 0;
+        return CMD_BATCHING_NEVER;
     if (row->route == CMD_ROUTE_COMMIT)
-        return row->flags & CMD_WRITE ? FEATURE_LEVEL_5 : 0;
+        return row->flags & CMD_WRITE ? CMD_BATCHING_LARGE : CMD_BATCHING_NEVER;
     if (row->flags & CMD_INTERNAL)
-        return row->run == packed_run ? FEATURE_LEVEL_5 : 0;
+        return row->run == packed_run ? CMD_BATCHING_LARGE : CMD_BATCHING_NEVER;
     if (row->route == CMD_ROUTE_SPLIT || row->span == CMD_SPAN_MOVE ||
         row->span == CMD_SPAN_POP || row->span == CMD_SPAN_EXISTS)
-        return FEATURE_LEVEL_5;
-    if (strcmp(row->name, "pfcount") == 0) return FEATURE_LEVEL_8;
+        return CMD_BATCHING_LARGE;
+    if (strcmp(row->name, "pfcount") == 0) return CMD_BATCHING_ONE_KEY;
     if (row->key_shape != CMD_KEYS_ONE || row->key_first != 1 ||
         row->route != CMD_ROUTE_BY_KEYS)
-        return 0;
-    for (size_t i = 0; i < ARRAY_LEN(writes); i++) {
-        if (strcmp(row->name, writes[i]) == 0) return FEATURE_LEVEL_ORDERED;
+        return CMD_BATCHING_NEVER;
+    for (size_t i = 0; i < ARRAY_LEN(small_writes); i++) {
+        if (strcmp(row->name, small_writes[i]) == 0) return CMD_BATCHING_SMALL;
     }
-    if (row->flags & CMD_READONLY) return FEATURE_LEVEL_ORDERED;
-    return row->flags & CMD_WRITE ? FEATURE_LEVEL_5 : 0;
+    if (row->flags & CMD_READONLY) return CMD_BATCHING_SMALL;
+    return row->flags & CMD_WRITE ? CMD_BATCHING_LARGE : CMD_BATCHING_NEVER;
 }
 
 /* SRANDMEMBER and the like draw again. TTL and the like must not warm a key. */
@@ -71,24 +68,18 @@ takes_transaction(const struct cmd_call *call)
 }
 
 bool
-cmd_batch_takes(const struct cmd_call *call, bool is_divisible)
+cmd_batch_takes(const struct cmd_call *call)
 {
-    if (call->spec->batch_level == 0 || call->arg_count > UINT8_MAX)
+    if (call->spec->batching == CMD_BATCHING_NEVER ||
+        call->arg_count > UINT8_MAX)
         return false;
     /* With one key, PFCOUNT combines nothing. */
-    if (UNLIKELY(call->spec->batch_level == FEATURE_LEVEL_8))
-        return call->arg_count == 2 &&
-               cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
+    if (UNLIKELY(call->spec->batching == CMD_BATCHING_ONE_KEY))
+        return call->arg_count == 2;
     /* In a pinned database, a script has a key even if it declares none. */
     if (UNLIKELY(call->spec->flags & CMD_NESTS))
-        return cmd_has_level(call->env->shared, FEATURE_LEVEL_6) &&
-               call->key_count > 0 && call->key_args[0] != 0;
+        return call->key_count > 0 && call->key_args[0] != 0;
     if (call->spec->route == CMD_ROUTE_COMMIT)
-        return is_divisible && call->key_count <= UINT8_MAX;
-    if (is_divisible)
-        return call->spec->run != packed_run || takes_transaction(call);
-    /* SET with GET replies with a value. */
-    return call->spec->batch_level == FEATURE_LEVEL_ORDERED &&
-           !(call->spec->classify == write_class_set &&
-             disk_values_is_asked_for(call));
+        return call->key_count <= UINT8_MAX;
+    return call->spec->run != packed_run || takes_transaction(call);
 }

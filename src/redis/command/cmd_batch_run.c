@@ -140,10 +140,8 @@ cmd_batch_screen(struct cmd_call *call,
                 command->fate = CMD_BATCH_LATER;
         }
         focus(&one, call, command);
-        if (!allows(self, &one) || must_wait(&one, order & CMD_BATCH_EARLY)) {
-            if (!batch->is_divisible) return false;
+        if (!allows(self, &one) || must_wait(&one, order & CMD_BATCH_EARLY))
             command->fate = CMD_BATCH_ALONE;
-        }
         has_gap |= command->fate != CMD_BATCH_RUN;
         command->first_key = kept;
         for (uint32_t k = first; k < end; k++) {
@@ -239,7 +237,7 @@ run_script(struct cmd_call one, struct cmd_call *batch, size_t most,
 static bool
 has_overfilled(const struct cmd_call *one, int64_t data_bytes)
 {
-    return one->spec->batch_level != FEATURE_LEVEL_ORDERED &&
+    return one->spec->batching != CMD_BATCHING_SMALL &&
            store_data_bytes(one->store) - data_bytes > BYTES_MAX &&
            store_is_over_maxmemory(one->store);
 }
@@ -271,10 +269,6 @@ cmd_batch_run_writes(struct cmd_call *call)
     uint64_t scripts = 0, spent = 0;
     bool has_ended = false;
 
-    if (!batch->is_divisible && store_external_count(call->store) > 0) {
-        cmd_defer(call, CMD_SPANNING);
-        return;
-    }
     (void)call_stats_lap(call->env);
     for (uint32_t i = 0; i < batch->count; i++) {
         uint8_t fate = batch->commands[i].fate;
@@ -303,8 +297,7 @@ cmd_batch_run_writes(struct cmd_call *call)
         if (saved_bytes > 0) {
             focus(&one, call,
                   &batch->commands[i]); /* a script moves the keys */
-            has_ended |=
-                settle_compression(&one, saved_bytes) && batch->is_divisible;
+            has_ended |= settle_compression(&one, saved_bytes);
         }
     }
     put_results(out, results, batch->count);

@@ -130,7 +130,7 @@ data_fits(struct cmd_call *call, int64_t offset, size_t size)
 bool
 data_db_arg(struct cmd_call *call, uint32_t at, uint32_t *db)
 {
-    int64_t value, count;
+    int64_t value;
 
     if (!cmd_int_arg(call, at, &value)) return false;
     if (value < INT32_MIN || value > INT32_MAX) {
@@ -139,18 +139,8 @@ data_db_arg(struct cmd_call *call, uint32_t at, uint32_t *db)
                      INT32_MIN, INT32_MAX);
         return false;
     }
-    count = settings_int(call->env->shared->settings, SETTING_DATABASES);
-    if (call->db_count != 0) count = call->db_count;
-    if (value < 0 || value >= count) {
-        reply_error(call->reply, "ERR DB index is out of range");
-        return false;
-    }
     if (key_locks_db_arg(call, call->args[at]) == STORE_DBS) {
-        /* A new node has not learnt the level yet. */
-        reply_error(call->reply,
-                    call->env->shared->is_loading
-                        ? "LOADING this node is still starting; retry"
-                        : CMD_LEVEL_ERROR);
+        reply_error(call->reply, "ERR DB index is out of range");
         return false;
     }
     *db = (uint32_t)value;

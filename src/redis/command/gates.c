@@ -620,14 +620,9 @@ passes_cluster(struct cmd_call *call)
 static bool
 passes_search(struct cmd_call *call)
 {
-    const struct cmd_shared *shared = call->env->shared;
-
-    if (!call->spec->is_search || cmd_has_search(shared)) return true;
-    reject_unknown(call,
-                   cmd_has_level(shared, FEATURE_LEVEL_12)
-                       ? "(to enable it, run: kula-ctl config set search yes)"
-                       : "(to enable it, run: kula-ctl upgrade finalize; "
-                         "kula-ctl config set search yes)");
+    if (!call->spec->is_search || cmd_has_search(call->env->shared))
+        return true;
+    reject_unknown(call, "(to enable it, run: kula-ctl config set search yes)");
     return false;
 }
 
@@ -662,8 +657,7 @@ passes_slowly(struct cmd_call *call)
         return false;
     if (is_loading(call) && !passes_loading(call)) return false;
     if (!passes_search(call)) return false;
-    if (!cmd_has_level(call->env->shared, spec->level) &&
-        !view_is_narrowing(spec, call->args, call->arg_count)) {
+    if (!cmd_has_level(call->env->shared, spec->level)) {
         reject(call, CMD_LEVEL_ERROR);
         return false;
     }

@@ -62,8 +62,7 @@ cmd_read(struct cmd_call *call, const struct store_key *key)
     if (!(call->spec->flags & CMD_WRITE) &&
         !(call->client->flags & CLIENT_NO_TOUCH) &&
         !call->env->limits.ranks_by_writes)
-        store_miss(call->store, key,
-                   cmd_has_level(call->env->shared, FEATURE_LEVEL_6));
+        store_miss(call->store, key);
     if (UNLIKELY(notify_listening(call->env) & EVENTS_MISS))
         notify_miss(call, key);
     return NULL;

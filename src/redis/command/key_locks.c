@@ -4,7 +4,6 @@
  */
 #include "redis/command/key_locks.h"
 
-#include "base/feature_level.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -83,9 +82,7 @@ key_locks_append(struct cmd_call *call, struct key_list *list,
 uint32_t
 key_locks_db_count(const struct cmd_shared *shared)
 {
-    return (uint32_t)min_u64(
-        (uint64_t)settings_int(shared->settings, SETTING_DATABASES),
-        cmd_has_level(shared, FEATURE_LEVEL_5) ? STORE_DBS : STORE_LOW_DBS);
+    return (uint32_t)settings_int(shared->settings, SETTING_DATABASES);
 }
 
 uint32_t

@@ -173,7 +173,6 @@ seen_siblings_run(struct cmd_call *call, bool has_key)
     if (call->arg_count < 2) {
         cmd_run(call, has_key);
     } else if ((call->spec->flags & CMD_WRITE) && call->arg_count == 3 &&
-               cmd_has_level(call->env->shared, FEATURE_LEVEL_11) &&
                (earlier = find_read(call)) != NULL) {
         run_resolve(call, has_key, *earlier);
     } else {

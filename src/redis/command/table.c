@@ -245,7 +245,7 @@ cmd_table_init(void)
             *copy = *row;
             copy->index = table.count++;
             copy->key_shape = key_shape(row);
-            copy->batch_level = cmd_batch_level_of(copy);
+            copy->batching = (uint8_t)cmd_batch_class_of(copy);
             copy->is_repeatable = cmd_batch_is_repeatable(copy);
             copy->rank = (uint8_t)rank_of_row(copy);
             copy->parent = NULL;

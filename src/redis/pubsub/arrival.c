@@ -136,7 +136,6 @@ arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
         return oldest->shipped_ms + BEHIND_MS;
     if (!peer->is_behind) arrival_wake(hub);
     peer->is_behind = true;
-    if (hub->is_mixed) return INT64_MAX;
     since_ms = oldest->shipped_ms > peer->excused_ms ? oldest->shipped_ms
                                                      : peer->excused_ms;
     peer->is_overdue = now_ms >= since_ms + OVERDUE_MS;
@@ -171,11 +170,10 @@ lacks(const struct hub_peer *peer, const struct hub_receipt *receipt)
 }
 
 static bool
-is_awaited(const struct hub *hub, const struct hub_peer *peer,
-           enum hub_wait wait)
+is_awaited(const struct hub_peer *peer, enum hub_wait wait)
 {
     if (wait == HUB_WAIT_PROMPT && peer->is_behind) return false;
-    return hub->is_mixed || (hub_peer_is_present(peer) && !peer->is_lagging);
+    return hub_peer_is_present(peer) && !peer->is_lagging;
 }
 
 bool
@@ -193,7 +191,7 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
 
         if (!lacks(peer, receipt)) continue;
         missing |= bit_of(peer);
-        must_wait |= is_awaited(hub, peer, wait);
+        must_wait |= is_awaited(peer, wait);
     }
     receipt->peers = missing;
     if (must_wait) hub->awaiting |= UINT64_C(1) << worker;

@@ -178,9 +178,6 @@ struct hub_ring {
     bool is_joining; /* the members are not known yet: nothing is confirmed */
     const struct hub_member *members; /* all others */
     uint32_t count;
-    /* Release 0.7 may be among them. It promises the order of a connection's
-     * messages, so scripts wait for every feed, and a silent feed ends. */
-    bool is_mixed;
 };
 
 void hub_set_ring(struct hub *hub, const struct hub_ring *ring,

@@ -55,10 +55,9 @@ update_signals(struct hub *hub)
 /* ---- silence ---- */
 
 static int64_t
-expiry_ms(const struct hub *hub, const struct hub_peer *peer)
+expiry_ms(const struct hub_peer *peer)
 {
-    bool is_kept =
-        feed_is_open(&peer->feed) && !peer->is_closing && !hub->is_mixed;
+    bool is_kept = feed_is_open(&peer->feed) && !peer->is_closing;
 
     return feed_alive_ms(&peer->feed) +
            (is_kept ? FEED_LEASE_MS : FEED_SILENCE_MS);
@@ -202,7 +201,6 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     if (hub->is_joining) hub->started_until_ms = time.now_ms + FEED_SILENCE_MS;
     if (hub->is_joining || ring->is_joining) waking_begin(hub, time.now_ms);
     hub->is_joining = ring->is_joining;
-    hub->is_mixed = ring->is_mixed;
     for (i = 0; i < ring->count; i++) {
         add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
         by_node[members[i].node] = &members[i];
@@ -405,7 +403,7 @@ admit(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
     bool was_open = feed_is_open(feed);
     uint64_t acked = feed->acked;
 
-    peer->is_broken |= was_open && now_ms >= expiry_ms(hub, peer);
+    peer->is_broken |= was_open && now_ms >= expiry_ms(peer);
     /* The peer has restarted with its clock set back. */
     peer->is_broken |=
         hub_peer_is_silent(peer) && packet->epoch < feed->peer_epoch;
@@ -453,7 +451,7 @@ keep_lease(struct hub *hub, struct hub_peer *peer, struct hub_time time)
         feed_restart(&peer->feed, time.now_ms, time.wall_us);
     peer->is_wanted = is_wanted;
     if (!is_wanted && !is_open) return false;
-    if (peer->is_broken || time.now_ms >= expiry_ms(hub, peer)) {
+    if (peer->is_broken || time.now_ms >= expiry_ms(peer)) {
         peer->is_late = !is_open;
         give_up(hub, peer, time);
     }
@@ -483,7 +481,7 @@ ship_to(struct hub *hub, struct hub_peer *peer, const struct hub_wire *wire,
         wire->send(wire->self, peer->node, &packet);
     }
     return (int64_t)min_u64((uint64_t)feed->heartbeat_ms,
-                            (uint64_t)expiry_ms(hub, peer));
+                            (uint64_t)expiry_ms(peer));
 }
 
 int64_t

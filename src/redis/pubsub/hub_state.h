@@ -66,7 +66,7 @@ struct hub {
     struct hub_peer *by_node[RING_NUMBERS];
     uint32_t self;
     _Atomic uint32_t events;
-    bool is_active, is_joining, is_closed, is_mixed;
+    bool is_active, is_joining, is_closed;
     uint64_t ticket, item_serial;
     uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
     int64_t ship_ms; /* what hub_ship() has last returned */

@@ -34,7 +34,7 @@ enum item_type {
      * tag: enum topic_kind; topic; name; data; client: who changed the key */
     ITEM_MATCH = 9,
     /* client: a generation; number: a tenure in it. Messages of earlier
-     * primaries are dropped from now on. Level 9. */
+     * primaries are dropped from now on. */
     ITEM_TENURE = 10,
     /* tag: enum topic_kind; name: a topic whose messages were discarded. In a
      * queue, number: the last ticket of the subscriptions that it concerns. */
@@ -53,11 +53,10 @@ enum notice_kind {
     NOTICE_FLUSH = 2,    /* a redirected flush */
     NOTICE_ATTACH = 3,   /* a client of another node redirects to it */
     NOTICE_DETACHED = 4, /* its own target, `number`, is gone */
-    /* Several redirected keys; data: their names as bus/wire.h's bytes. An
-     * older node takes it for NOTICE_FLUSH. */
+    /* Several redirected keys; data: their names as bus/wire.h's bytes. */
     NOTICE_KEYS = 5,
     /* A tracking client asks whether its target can take more names. That
-     * answers only if it can. Level 11. */
+     * answers only if it can. */
     NOTICE_PROBE = 6,
     NOTICE_READY = 7,
 };

@@ -6,7 +6,7 @@
 
 enum {
     STORE_DBS = 256,
-    /* The databases from here on are "high". They need feature level 5. */
+    /* The databases from here on are "high", and have longer encodings. */
     STORE_LOW_DBS = 16,
     STORE_ALL_HIGH_DBS = STORE_DBS,      /* as the database of a floor */
     STORE_KEY_MAX = 512 * 1024 * 1024,   /* bytes */

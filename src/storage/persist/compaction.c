@@ -212,7 +212,7 @@ keep_forgotten(struct store *store, const struct log_frame *frame)
 
     if (store->ring == NULL || frame->slot >= store->slot_count) return;
     store_lock(store, frame->slot);
-    now = shed_to_log(store, frame->slot).bits;
+    now = shed_through(store, frame->slot).bits;
     if (store->ring->slots[frame->slot].logged == stamp.bits &&
         (shed != 0 && now != 0 ? shed == now : stamp.bits != 0))
         observer_forgotten_through(store, frame->slot, stamp);

@@ -677,9 +677,3 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
         store->heads = mapped_heap_new(&io->heads);
     store_unlock_all(store);
 }
-
-void
-disk_tier_allow_changes(struct store *store, bool is_allowed)
-{
-    if (store->tier != NULL) store->tier->allows_changes = is_allowed;
-}

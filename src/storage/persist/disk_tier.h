@@ -30,10 +30,6 @@ struct disk_tier_io {
 /* Enable the disk tier, or replace its callbacks. No slot lock may be held. */
 void disk_tier_attach(struct store *store, const struct disk_tier_io *io);
 
-/* Let changed collections leave memory without a new image. A release below
- * feature level 6 would recover all of those into memory. */
-void disk_tier_allow_changes(struct store *store, bool is_allowed);
-
 /* ---- reading ahead of a command ---- */
 
 struct disk_extent {

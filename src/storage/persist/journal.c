@@ -425,7 +425,7 @@ on_change(struct store *store, uint32_t slot, const struct object *object,
     wire_put_raw(&payload, change_set);
     frame.payload = buf_bytes(&payload);
     place = journal_append(store, &frame);
-    if (store->tier == NULL || !store->tier->allows_changes) place = 0;
+    if (store->tier == NULL) place = 0;
     cold_note_change(object_indirect(object).collection,
                      place != 0 ? place + payload.used - change_set.size : 0,
                      change_set);
@@ -555,7 +555,7 @@ on_evicted_through(struct store *store, uint32_t slot, struct stamp stamp)
 static void
 on_forgotten_through(struct store *store, uint32_t slot, struct stamp stamp)
 {
-    struct stamp shed = shed_to_log(store, slot);
+    struct stamp shed = shed_through(store, slot);
     struct log_frame frame = {.slot = (uint16_t)slot,
                               .kind = JOURNAL_FORGOTTEN};
     char out[16];

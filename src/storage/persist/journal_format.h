@@ -25,7 +25,7 @@
  *                  The slot has no other keys whose hash starts in [from, to].
  *   18  TENURE     u64 stamp | u8 is short; only in logs of earlier releases
  *   19  FORGOTTEN  u64 forgotten-through, if it rose without an owner
- *                  | from feature level 6, u64 shed-through, unless it is 0
+ *                  | u64 shed-through, unless it is 0
  *   20  CHANGE     u8 database | varint size | key | a change set
  *   21  PIECE      u8 database | varint size | key | u64 id | u32 number | data
  *                  The data of all pieces with one id is a collection's image

@@ -7,8 +7,7 @@
  * The primary answers each list with an empty one.
  *
  * A follower that is out of sync names each key twice in a row. If the primary
- * has dropped such a key already, it replicates the removal again. Releases
- * before 0.5 do not, and ignore the repetition.
+ * has dropped such a key already, it replicates the removal again.
  *
  * A payload of one byte asks any node to delay its clients' writes until the
  * sender has space (1), or to resume them (0).

@@ -103,7 +103,7 @@ write_facts(struct store *store, uint32_t slot, bool is_alone)
     for (uint32_t i = 0; i < count; i++)
         observer_floor(store, slot, (int32_t)floors[i].db, floors[i].stamp);
     if (evicted.bits > 0) observer_evicted_through(store, slot, evicted);
-    if (forgotten.bits > 0 || shed_to_log(store, slot).bits > 0)
+    if (forgotten.bits > 0 || shed_through(store, slot).bits > 0)
         observer_forgotten_through(store, slot, forgotten);
     journal_group_end(store, slots, 1);
 }

@@ -31,7 +31,7 @@ struct rdb_input {
     uint64_t passed; /* bytes before the chunk */
     uint64_t crc;    /* of those */
     uint32_t version;
-    bool skips_cbor; /* as nodes below feature level 5 do */
+    bool skips_cbor; /* see nest_limits.has_old_rules */
     enum rdb_status status;
     char error[320]; /* includes the offset */
 };

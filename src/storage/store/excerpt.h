@@ -29,8 +29,8 @@ struct excerpt_range {
     struct bytes member; /* of a set; included if it exists */
 };
 
-/* At level 6, a range with these ends has a whole excerpt as its member. It
- * asks for the members of a set or sorted set that are also in that one. */
+/* A range with these ends has a whole excerpt as its member. It asks for the
+ * members of a set or sorted set that are also in that one. */
 #define EXCERPT_FILTERED UINT64_MAX
 
 /* Other forms of a large collection, for preload.h. A range asks for one with

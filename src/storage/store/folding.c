@@ -4,15 +4,12 @@
 #include "storage/store/state.h"
 
 void
-folding_set_bounds(struct store *store, struct stamp committed,
-                   bool has_idle_rule, int64_t wall_ms)
+folding_set_bounds(struct store *store, struct stamp committed, int64_t wall_ms)
 {
     struct ring *ring = store->ring;
 
     ring->committed = committed.bits;
-    if (!has_idle_rule) {
-        ring->idle_rule_since = 0;
-    } else if (ring->idle_rule_since == 0) {
+    if (ring->idle_rule_since == 0) {
         ring->idle_rule_since =
             stamp_next(STAMP_NEVER, stamp_time_ms(store, wall_ms), 0).bits;
     }

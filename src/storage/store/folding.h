@@ -9,10 +9,10 @@
 #include "storage/version/counter.h"
 
 /* Record that no member, however long it has been silent, holds an undelivered
- * write up to `committed`. `has_idle_rule` means that all members honour
- * COUNTER_IDLE_MS, as they do from feature level 12. Unlocked; needs a ring. */
+ * write up to `committed`. All members must honour COUNTER_IDLE_MS, so the ring
+ * must have reached FEATURE_LEVEL_FLOOR. Unlocked; needs a ring. */
 void folding_set_bounds(struct store *store, struct stamp committed,
-                        bool has_idle_rule, int64_t wall_ms);
+                        int64_t wall_ms);
 /* Return which shares of the slot's counters an ordered write may fold. */
 struct counter_horizon folding_horizon(const struct store *store,
                                        uint32_t slot);

@@ -48,7 +48,7 @@ enum {
     SLOT_STAMP_FORGOTTEN,
     SLOT_STAMP_EVICTED,
     SLOT_STAMP_PURGED,
-    SLOT_STAMP_SHED, /* zero below feature level 5 */
+    SLOT_STAMP_SHED,
     SLOT_STAMPS,
 };
 

@@ -170,14 +170,14 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
 }
 
 void
-store_miss(struct store *store, const struct store_key *key, bool may_report)
+store_miss(struct store *store, const struct store_key *key)
 {
     const struct store_order *order;
 
     if (store->evictor.max_bytes == 0 || !heat_ranks_by_age(store)) return;
     if (heat_is_decided_here(store, key->slot)) {
         heat_note_miss(store, (struct place){NULL, 0}, key->hash);
-    } else if (may_report && (order = order_of_store(store)) != NULL) {
+    } else if ((order = order_of_store(store)) != NULL) {
         order->read(order->self, key->slot | STORE_READ_MISSED, key->hash);
     }
 }

@@ -10,7 +10,6 @@ shed_set_plan(struct store *store, const struct shed_plan *plan)
     struct shedding *shedding = &store->ring->shedding;
 
     ASSERT(plan->hooks != NULL && plan->deleted.bits <= plan->expired.bits);
-    shedding->writes_receipts = plan->writes_receipts;
     shedding->is_urgent = plan->is_urgent;
     shedding->hooks = plan->hooks;
     shedding->spares_nothing = plan->spares_nothing;
@@ -58,24 +57,20 @@ shed_set_through(struct store *store, uint32_t slot, struct stamp stamp)
     struct ring_slot *own = &store->ring->slots[slot];
 
     own->shed = stamp;
-    if (shed_to_log(store, slot).bits != 0)
+    if (stamp.bits != 0)
         observer_forgotten_through(store, slot, (struct stamp){own->logged});
 }
 
 struct stamp
-shed_to_log(const struct store *store, uint32_t slot)
+shed_through(const struct store *store, uint32_t slot)
 {
-    return store->ring->shedding.writes_receipts ? store->ring->slots[slot].shed
-                                                 : STAMP_NEVER;
+    return store->ring->slots[slot].shed;
 }
 
-/* A log that has the stamp was written at level 6. Compaction must keep it,
- * even before the first plan. */
 void
 shed_load_through(struct store *store, uint32_t slot, struct stamp stamp)
 {
     store->ring->slots[slot].shed = stamp;
-    store->ring->shedding.writes_receipts = true;
 }
 
 /* A shed key does not count as purged. A new counter starts above that stamp,

@@ -22,8 +22,7 @@ struct shed_hooks {
 struct shed_plan {
     const struct shed_hooks *hooks; /* borrowed */
     struct stamp expired, deleted;  /* shed such keys up to these stamps */
-    bool writes_receipts; /* and logs shed-through; both need level 6 */
-    bool is_urgent;       /* look at the spared tombstones in every lap */
+    bool is_urgent; /* look at the spared tombstones in every lap */
     bool spares_nothing;
     bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
 };
@@ -56,8 +55,7 @@ struct shed_stats shed_stats(const struct store *store);
  * it with forgotten-through. The slot must be locked. */
 void shed_set_through(struct store *store, uint32_t slot, struct stamp stamp);
 void shed_load_through(struct store *store, uint32_t slot, struct stamp stamp);
-/* Return STAMP_NEVER below feature level 6. */
-struct stamp shed_to_log(const struct store *store, uint32_t slot);
+struct stamp shed_through(const struct store *store, uint32_t slot);
 
 enum shed_verdict {
     SHED_DROP,

@@ -160,7 +160,7 @@ struct watch_token {
 };
 struct watch_token store_watch_token(struct store *store,
                                      const struct store_key *key,
-                                     bool has_level_6, int64_t wall_ms);
+                                     int64_t wall_ms);
 /* Return true if the key has changed since, or if that cannot be ruled out. */
 bool store_has_changed(struct store *store, const struct store_key *key,
                        struct watch_token token, int64_t wall_ms);

@@ -30,7 +30,6 @@ struct store_tier {
     size_t (*read)(struct store *store, uint64_t place, char *out, size_t size);
     void (*free)(struct store_tier *tier);
     struct cold_reads *_Atomic reads; /* persist/cold_reads.h; owned */
-    _Atomic bool allows_changes;      /* see cold_note_change() */
     /* The bytes of values on disk, by segment number modulo the array's length.
      * A collection counts where it starts. They only guide compaction. */
     _Atomic uint32_t segment_bytes[TIER_SEGMENTS];

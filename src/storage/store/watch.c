@@ -1,8 +1,7 @@
 /*
  * The token of an absent key. A tick is a stamp without its node number.
  *
- *     level 6    1 | the low 49 bits of the tick | 14 bits of slot
- *     before     52 bits of tick | 12 bits of slot_mark()
+ *     1 | the low 49 bits of the tick | 14 bits of slot
  *
  * A report or a summary:
  *
@@ -79,12 +78,6 @@ watch_note_late_write(struct store *store, const struct store_key *key)
 
 /* ---- Tokens ---- */
 
-static uint64_t
-slot_mark(uint32_t slot)
-{
-    return (slot ^ slot >> STAMP_NODE_BITS) & STAMP_NODE_MAX;
-}
-
 /* Return the stamp of the last move for 0, of the one before it for 1, and so
  * on. Return 0 if there was none. */
 static uint64_t
@@ -97,7 +90,7 @@ move_stamp(const struct store *store, uint32_t switches, uint32_t back)
 
 struct watch_token
 store_watch_token(struct store *store, const struct store_key *key,
-                  bool has_level_6, int64_t wall_ms)
+                  int64_t wall_ms)
 {
     uint64_t version = store_live_version(store, key, wall_ms), tick;
 
@@ -110,10 +103,7 @@ store_watch_token(struct store *store, const struct store_key *key,
     tick = max_u64(store->slots[key->slot].clock.bits,
                    move_stamp(store, store_switches(store), 0)) >>
            STAMP_NODE_BITS;
-    return (struct watch_token){
-        has_level_6 ? HAS_SLOT | tick * SLOT_COUNT | key->slot
-                    : tick << STAMP_NODE_BITS | slot_mark(key->slot),
-        true};
+    return (struct watch_token){HAS_SLOT | tick * SLOT_COUNT | key->slot, true};
 }
 
 /* Complete the token's tick, which is at most a year ahead of this node. */
@@ -197,19 +187,13 @@ store_has_changed(struct store *store, const struct store_key *key,
                   struct watch_token token, int64_t wall_ms)
 {
     uint64_t version = store_live_version(store, key, wall_ms);
-    uint64_t since = token.value | STAMP_NODE_MAX;
-    uint32_t origin = key->slot;
+    uint32_t origin = (uint32_t)(token.value % store->slot_count);
+    uint64_t since;
     struct found found;
 
     if (!token.is_absent) return version == 0 || version != token.value;
-    if (version != 0) return true;
-    if (token.value & HAS_SLOT) {
-        origin = (uint32_t)(token.value % store->slot_count);
-        since =
-            token_stamp(token.value, store->slots[key->slot].clock, wall_ms);
-    } else if ((token.value & STAMP_NODE_MAX) != slot_mark(key->slot)) {
-        return true;
-    }
+    if (version != 0 || !(token.value & HAS_SLOT)) return true;
+    since = token_stamp(token.value, store->slots[key->slot].clock, wall_ms);
     found = lookup_key(store, key);
     if (found.place.bucket != NULL) {
         struct stamp newest = object_newest(place_object(found.place));

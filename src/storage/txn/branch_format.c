@@ -27,7 +27,7 @@ branch_read_head(struct bytes bytes, struct branch_head *head)
     head->watch_ms = (int64_t)bytes_little(at + 17, 8);
     head->limits.maxmemory = wire_varint(&head->keys);
     head->limits.bulk_bytes = wire_varint(&head->keys);
-    head->limits.has_level_5 = head->limits.bulk_bytes >> 63;
+    head->limits.has_old_rules = !(head->limits.bulk_bytes >> 63);
     head->limits.bulk_bytes &= INT64_MAX;
     if (head->flags & BRANCH_HAS_PHASE) {
         uint8_t phase;
@@ -58,7 +58,7 @@ branch_write_head(struct buf *out, const struct branch_head *head)
     wire_put_u64(out, (uint64_t)head->watch_ms);
     wire_put_varint(out, head->limits.maxmemory);
     wire_put_varint(out, head->limits.bulk_bytes |
-                             (uint64_t)head->limits.has_level_5 << 63);
+                             (uint64_t)!head->limits.has_old_rules << 63);
     if (!(head->flags & BRANCH_HAS_PHASE)) return;
     wire_put_u8(out, (uint8_t)head->phase);
     wire_put_u64(out, head->set);

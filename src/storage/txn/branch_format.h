@@ -20,7 +20,7 @@
  * count, bytes argument... | bytes imports imports   each: u8 database | bytes
  * name | bytes excerpt
  *
- * Bit 63 of proto-max-bulk-len is set if the transaction began at level 5.
+ * Bit 63 of proto-max-bulk-len is set, except in an old head (nest_limits.h).
  * "Wants answer" is bit 0 of its byte. The other bits are enum branch_role.
  *
  * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
@@ -32,10 +32,11 @@
  *     each key with BRANCH_KEY_COPY    u8 0, or u8 1 | block copy (trial.h)
  *
  *     KULA.STAGE only                  u64 the node's fence
- *     that of a script at level 5      u8 1 if there is memory for writes
- *     PREPARE at level 5               u64 its moment (store/backdate.h)
+ *     that of a script                 u8 1 if there is memory for writes
+ *     PREPARE                          u64 its moment (store/backdate.h)
  *
- * The logged PREPARE and its FINISH have that moment in place of the fence.
+ * The logged PREPARE and its FINISH have that moment in place of the fence. The
+ * reply to an old head lacks the last two fields.
  *
  * A block is a u32 size and the data. Other fields are those of bus/wire.h.
  */
@@ -48,7 +49,7 @@
 
 enum branch_flag {
     BRANCH_FIRST = 1 << 0,    /* KULA.STAGE: the branch begins with it */
-    BRANCH_SHORT = 1 << 0,    /* the others: it began without leases; level 5 */
+    BRANCH_SHORT = 1 << 0,    /* the others: it began without leases */
     BRANCH_MAY_WAIT = 1 << 1, /* for others; otherwise BRANCH_CONFLICT */
     BRANCH_WRITES = 1 << 2,   /* it will write, so the log must take writes */
     BRANCH_NEEDS_ROOM = 1 << 3,
@@ -75,8 +76,8 @@ enum branch_key_flag {
     BRANCH_KEY_WATCH = 1 << 1,
     BRANCH_KEY_WATCH_ABSENT = 1 << 2,
     BRANCH_KEY_EXPORT = 1 << 3,
-    /* In KULA.STAGE, a script wants a copy; level 5. In any other request, it
-     * has read that copy; level 8. */
+    /* In KULA.STAGE, a script wants a copy. In any other request, it has read
+     * that copy. */
     BRANCH_KEY_COPY = 1 << 4,
 };
 
@@ -112,7 +113,7 @@ struct branch_key {
     struct excerpt_range range;
 };
 
-/* At level 5, a command that stores a selection (span.h) can run in halves. */
+/* A command that stores a selection (span.h) can run in halves. */
 enum branch_role {
     ROLE_WHOLE,
     /* Staged only. The destination is an import. Its excerpt follows the reply,
@@ -162,7 +163,7 @@ branch_result_is(struct bytes reply, enum branch_result result)
            reply.data[1] == (char)result;
 }
 
-/* The reply must be the BRANCH_OK of a PREPARE at level 5. */
+/* The reply must be the BRANCH_OK of a PREPARE without the old rules. */
 static inline uint64_t
 branch_moment_of(struct bytes reply)
 {

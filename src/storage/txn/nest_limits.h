@@ -9,7 +9,11 @@
 /* The settings that limit the size of a value. */
 struct nest_limits {
     uint64_t maxmemory, bulk_bytes;
-    bool has_level_5; /* it changes the limits of filters and JSON paths */
+    /* The transaction began at feature level 4. Its logged prepare may still
+     * await FINISH, which must have the effects that the client was told. So
+     * its commands keep that level's rules for Bloom filters, JSON and stream
+     * groups. No new transaction has this set. */
+    bool has_old_rules;
 };
 
 #endif

@@ -24,7 +24,7 @@
 enum {
     /* With its header it fits a string, in which backups carry it. */
     BLOOM_BYTES_MAX = 511 * 1024 * 1024,
-    BLOOM_LEVEL_4_BYTES_MAX = 256 * 1024 * 1024,
+    BLOOM_OLD_BYTES_MAX = 256 * 1024 * 1024, /* see nest_limits.has_old_rules */
     BLOOM_LAYERS_MAX = 1000,
     BLOOM_BATCH = 64,
 };

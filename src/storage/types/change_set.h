@@ -9,7 +9,7 @@
  *     flags  0x03 enum change_mode, 0x04 a renewal, 0x08 folds the overlay,
  *            0x10 has an overlay version, 0xe0 type_short_code()
  *
- * A renewal changes only expiry times. Releases 0.2 to 0.6 ignore that flag.
+ * A renewal changes only expiry times.
  *
  * It applies only to the exact version that it was made on: the stamp `base`
  * and that overlay version. The exception is an unfenced change to a map, which

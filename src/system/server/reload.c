@@ -210,7 +210,6 @@ apply_all(struct reload *reload, const struct settings *settings,
     bool is_ok = ring_serial_admits(&reload->serial, settings, problems) &&
                  acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
-
                  has_valid_quorum(settings, problems) &&
                  read_secret(reload, settings, &secret, problems) &&
                  edits_apply_tls(edits, problems);

@@ -25,9 +25,5 @@ trainer_start(struct node *node)
 
     if (chore == NULL) return NULL;
     training_start(shared->store, wake, chore);
-    /* This holds while the node loads. A new node with a snapshot or dump.rdb
-     * will found a ring, which has the highest feature level. */
-    training_allow(shared->store,
-                   node_is_new(node) || cmd_has_level(shared, FEATURE_LEVEL_8));
     return chore;
 }

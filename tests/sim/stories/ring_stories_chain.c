@@ -4,8 +4,6 @@
  */
 #include "sim/stories/story.h"
 
-#include "base/feature_level.h"
-
 #include <stdlib.h>
 
 enum { NODES = 3, GROUPS = 8, DELAY_MS = 20, ROUND_TRIP_MS = 3 * DELAY_MS };
@@ -127,17 +125,6 @@ CASE(chain, an_early_read_shows_nothing_that_expired_before_its_turn)
     sim_pause(sim, primary, sim_now_ms(sim) + 220);
     sim_say(sim, follower, 1, "INCR n\nGET k\nHGET h f\n");
     cr_expect_str_eq(sim_hear(sim, follower, 1, 3), ":1\r\n$-1\r\n$-1\r\n");
-    sim_free(sim);
-}
-
-CASE(chain, below_level_8_a_strict_pipeline_reads_nothing_early)
-{
-    begin(&STRICT, 9603);
-    (void)trips("SET a# #\n", "+OK\r\n");
-    SAYS(sim, follower, "CONFIG SET pipeline-order strict", "+OK\r\n");
-    node_shared(sim_node(sim, follower))->feature_level = FEATURE_LEVEL_7;
-    cr_expect(eq(i64, trips("SET b# 1\nGET a#\n", "+OK\r\n$1\r\n#\r\n"), 1));
-    cr_expect(eq(long, stat_of(primary, "keyspace_hits:"), GROUPS));
     sim_free(sim);
 }
 

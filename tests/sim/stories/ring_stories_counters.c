@@ -4,9 +4,9 @@
  */
 #include "sim/stories/story.h"
 
-#include "base/feature_level.h"
 #include "redis/command/command.h"
 #include "storage/store/replicate.h"
+#include "storage/store/state.h"
 #include "storage/types/layout.h"
 #include "storage/version/counter.h"
 
@@ -355,17 +355,26 @@ CASE(ring_counters, increments_follow_a_del_on_a_fork)
     reset_on_fork(342, "DEL n", ":1\r\n", "$2\r\n21\r\n");
 }
 
+/* Keep the horizon from passing the ring's upgrade (store/folding.c). */
+static void
+assume_recent_upgrade(struct sim *sim, uint32_t nodes)
+{
+    for (uint32_t i = 0; i < nodes; i++) {
+        if (sim_is_up(sim, i))
+            sim_store(sim, i)->ring->idle_rule_since = UINT64_MAX;
+    }
+}
+
 /* One run increments n on a fork in two partitions. In the second, the primary
  * increments it too. Return how many shares that leaves at the primary. */
 static size_t
-fork_twice(uint64_t seed, int64_t between_ms, uint32_t level)
+fork_twice(uint64_t seed, int64_t between_ms, bool is_upgraded)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, seed);
     uint32_t owners[3];
     size_t shares;
 
-    for (uint32_t i = 0; i < NODES; i++)
-        node_shared(sim_node(sim, i))->feature_level = level;
+    if (is_upgraded) assume_recent_upgrade(sim, NODES);
     owners_of(sim, NODES, "n", owners);
     increments(sim, 0, "n", 1);
     fork_at(sim, owners, owners[2]);
@@ -385,23 +394,23 @@ fork_twice(uint64_t seed, int64_t between_ms, uint32_t level)
 
 CASE(ring_counters, a_recent_provisional_share_stays_open)
 {
-    cr_assert(eq(sz, fork_twice(343, 0, FEATURE_LEVEL_12), 2));
+    cr_assert(eq(sz, fork_twice(343, 0, false), 2));
 }
 
 FULL_CASE(ring_counters, an_idle_provisional_share_is_folded)
 {
-    cr_assert(eq(sz, fork_twice(344, COUNTER_IDLE_MS, FEATURE_LEVEL_12), 1));
+    cr_assert(eq(sz, fork_twice(344, COUNTER_IDLE_MS, false), 1));
 }
 
 /* A fork of 0.9 would add to it again. */
-FULL_CASE(ring_counters, below_level_12_an_idle_provisional_share_stays)
+FULL_CASE(ring_counters, after_an_upgrade_an_idle_provisional_share_stays)
 {
-    cr_assert(eq(sz, fork_twice(345, COUNTER_IDLE_MS, FEATURE_LEVEL_11), 2));
+    cr_assert(eq(sz, fork_twice(345, COUNTER_IDLE_MS, true), 2));
 }
 
 /* The silent member may have a copy from 0.1, with newer states of old shares.
  */
-CASE(ring_counters, below_level_12_forget_after_closes_no_share)
+CASE(ring_counters, after_an_upgrade_forget_after_closes_no_share)
 {
     struct sim *sim = ring_with_old_counter(3, 346);
     uint32_t primary = primary_of(sim, 0, 3, "n");
@@ -411,10 +420,7 @@ CASE(ring_counters, below_level_12_forget_after_closes_no_share)
     }
     sim_crash(sim, (primary + 1) % 3, true);
     (void)sim_run_for(sim, 60 * 1000);
-    for (uint32_t i = 0; i < 3; i++) {
-        if (sim_is_up(sim, i))
-            node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_11;
-    }
+    assume_recent_upgrade(sim, 3);
     pass_horizon(sim, primary);
     SAYS(sim, primary, "INCR n", ":4\r\n");
     cr_assert(gt(sz, shares_of(sim, primary, "n"), 1));

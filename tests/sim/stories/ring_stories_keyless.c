@@ -2,7 +2,6 @@
  * Commands without keys at a follower: DBSIZE, SCAN and RANDOMKEY under a read
  * lease, and scripts that declare no key.
  */
-#include "base/feature_level.h"
 #include "node/inside.h"
 #include "sim/stories/coord_probe.h"
 #include "sim/stories/pubsub_client.h"
@@ -220,15 +219,6 @@ CASE(keyless, scripts_do_not_all_lock_one_slot)
         cr_assert(ask(line)[0] == ':');
     }
     cr_assert(coord_probe_slots_written(coord_of(primary, 0)) > SCRIPTS / 2);
-    end();
-}
-
-CASE(keyless, a_script_is_not_sent_to_an_older_primary)
-{
-    begin();
-    node_shared(sim_node(sim, follower))->feature_level = FEATURE_LEVEL_8;
-    SAYS(sim, follower, INCR, ":1\r\n");
-    cr_assert(eq(u64, cross_transactions(follower), 1));
     end();
 }
 

@@ -3,7 +3,6 @@
  */
 #include "sim/stories/story.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 
 #define CALL(command) "EVAL redis.call([[" command "]],KEYS[1]) 1 "
@@ -88,13 +87,11 @@ overtakes(const char *pipeline, bool has_key)
 }
 
 static void
-check_order(uint32_t nodes, uint32_t level)
+check_order(uint32_t nodes)
 {
-    bool has_ranks = nodes > 3 || level < FEATURE_LEVEL_8;
+    bool has_ranks = nodes > 3;
 
     begin(nodes, 256, 6900 + nodes);
-    for (uint32_t i = 0; i < nodes; i++)
-        node_shared(sim_node(sim, i))->feature_level = level;
     cr_expect(!overtakes("SET L 1;LPUSH k 1;", false));
     cr_expect(!overtakes("SADD s 1;HSET L f 1;ZADD k 1 m;", false));
     cr_expect(!overtakes("MSET c 1 L 1 d 1;XADD k * f 1;", false));
@@ -130,13 +127,12 @@ check_order(uint32_t nodes, uint32_t level)
 
 CASE(ranks, a_batch_that_skips_a_command_skips_its_dependants)
 {
-    check_order(3, FEATURE_LEVEL_7);
-    check_order(3, FEATURE_LEVEL_8);
+    check_order(3);
 }
 
 CASE(ranks, a_command_waits_for_lower_ranks_in_other_sets)
 {
-    check_order(5, FEATURE_LEVEL_8);
+    check_order(5);
 }
 
 static void

@@ -590,25 +590,6 @@ CASE(ring_types, a_large_hash_is_repaired_while_it_is_written)
     finish(&scene);
 }
 
-CASE(ring_types, a_rename_waits_for_the_copies_of_a_large_hash)
-{
-    struct scene scene = scene_of(&SLOPPY, 3, 21, NULL);
-    int64_t from_ms;
-    uint32_t i;
-
-    fill(&scene, "{k}new", 10 * LARGE);
-    /* At level 5, only the new name is sent. */
-    node_shared(sim_node(scene.sim, scene.a))->feature_level =
-        FEATURE_LEVEL_ORDERED;
-    for (i = 0; i < 9; i++)
-        if (i / 3 != i % 3) sim_slow(scene.sim, i / 3, i % 3, 70);
-    from_ms = sim_now_ms(scene.sim);
-    SAYS(scene.sim, scene.b, "RENAME {k}new k", "+OK\r\n");
-    cr_expect(sim_now_ms(scene.sim) - from_ms > 1000, "within the timeout");
-    SAYS(scene.sim, scene.c, "HLEN k", ":30000\r\n");
-    finish(&scene);
-}
-
 /* The hash has a new name before the repair can ask for it. So it arrives only
  * because the entries carry its elements. */
 CASE(ring_types, a_repair_ends_while_a_hash_keeps_being_renamed)

@@ -2,7 +2,6 @@
  * WATCH of absent keys, while other keys vanish and the rules change. The
  * clocks differ, so a stamp of one slot means nothing in another.
  */
-#include "base/feature_level.h"
 #include "sim/stories/story.h"
 #include "storage/store/moving.h"
 #include "storage/store/state.h"
@@ -173,19 +172,6 @@ CASE(watch, a_new_owner_misses_no_change)
     write_without_a_trace(0, WATCHERS);
     sim_start(sim, NODES);
     becomes_quiet(sim, NODES + 1, QUIET_MS);
-    only_the_written_fail();
-    sim_free(sim);
-}
-
-CASE(watch, below_level_6_a_move_hides_no_change)
-{
-    begin(7);
-    for (uint32_t i = 0; i < NODES; i++)
-        node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_5;
-    watch_all();
-    write_without_a_trace(0, WATCHERS);
-    SAYS(sim, 1, "KULA.COLOCATE ADD job:", OK);
-    cr_assert(!sim_store(sim, 0)->watches.has_summary);
     only_the_written_fail();
     sim_free(sim);
 }

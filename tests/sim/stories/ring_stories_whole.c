@@ -290,20 +290,11 @@ set_many(struct sim *sim, uint32_t from, uint32_t to)
     mem_free(line);
 }
 
-/* The node that gets a flush chooses its kind by this level. */
-static void
-assume_level(struct sim *sim, uint32_t level)
-{
-    node_shared(sim_node(sim, 0))->feature_level = level;
-}
-
-static void
-flush_many_keys(uint32_t level)
+FULL_CASE(ring_whole, many_keys_are_flushed_at_once)
 {
     struct sim *sim = ring_of(&STRICT, 3, 354);
     uint32_t i;
 
-    assume_level(sim, level);
     set_many(sim, 0, MANY);
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
     for (i = 0; i < 3; i++)
@@ -325,16 +316,6 @@ flush_many_keys(uint32_t level)
     sim_free(sim);
 }
 
-FULL_CASE(ring_whole, many_keys_are_flushed_in_rounds)
-{
-    flush_many_keys(FEATURE_LEVEL_ORDERED);
-}
-
-FULL_CASE(ring_whole, many_keys_are_flushed_at_once)
-{
-    flush_many_keys(FEATURE_LEVEL_5);
-}
-
 /* Each round but the first of a command over all keys is a retry. */
 static uint64_t
 retries(struct sim *sim)
@@ -345,19 +326,27 @@ retries(struct sim *sim)
     return strtoull(at + strlen("retries:"), NULL, 10);
 }
 
-FULL_CASE(ring_whole, an_empty_database_is_flushed_at_once_beside_a_full_one)
+/* Without a quorum, a flush is mergeable, and takes a range of slots at a time.
+ */
+FULL_CASE(ring_whole, many_keys_are_flushed_in_rounds)
 {
-    struct sim *sim = ring_of(&STRICT, 3, 355);
+    struct sim *sim = ring_of(&SLOPPY, 3, 355);
     uint64_t before;
 
     set_many(sim, 0, MANY);
-    assume_level(sim, FEATURE_LEVEL_ORDERED);
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum 0", "+OK\r\n");
+    SAYS(sim, 0, "KULA.QUORUM R 1 W 1", "+OK\r\n");
+    sim_crash(sim, 1, true);
+    sim_crash(sim, 2, true);
+    (void)sim_run_for(sim, 10 * 1000);
     before = retries(sim);
-    SAYS(sim, 0, "SELECT 1", "+OK\r\n");
-    SAYS(sim, 0, "FLUSHDB", "+OK\r\n");
-    cr_expect(eq(u64, retries(sim), before));
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
     cr_expect(gt(u64, retries(sim), before));
+    sim_start(sim, 1);
+    sim_start(sim, 2);
+    becomes_quiet(sim, 3, QUIET_MS);
+    for (uint32_t i = 0; i < 3; i++)
+        SAYS(sim, i, "DBSIZE", ":0\r\n");
     sim_free(sim);
 }
 

@@ -10,7 +10,6 @@
  * Any node may be slow for a moment. Only the victim, which starts as a
  * primary, fails. So every client's node keeps its quorums.
  */
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "sim/past.h"
@@ -198,12 +197,8 @@ run_seed(struct plain *tally, uint64_t seed, struct idioms_config options,
     if (is_strict) sim_set_setting(world.sim, SETTING_PIPELINE_ORDER, "strict");
     past_live(world.sim, config.nodes, NULL, 0, &world.verdict);
     settle(&world);
-    for (uint32_t i = 0; i < config.nodes; i++) {
+    for (uint32_t i = 0; i < config.nodes; i++)
         attach_disk(&world, i);
-        if (seed % 5 == 0) /* no command rides behind another */
-            node_shared(sim_node(world.sim, i))->feature_level =
-                FEATURE_LEVEL_5;
-    }
     run_clients(&world, totals);
     sim_free(world.sim);
     idioms_free(world.idioms);

@@ -457,10 +457,9 @@ message_clients_check_closed(struct message_clients *all, uint32_t nodes)
 
 /* Return true if `sent` may come after the later message `ahead`. */
 static bool
-may_swap(const struct message_clients *all, const struct sent *sent,
-         const struct sent *ahead, uint32_t node)
+may_swap(const struct sent *sent, const struct sent *ahead, uint32_t node)
 {
-    return all->world->level == 0 && (is_logged(sent) || is_logged(ahead)) &&
+    return (is_logged(sent) || is_logged(ahead)) &&
            (late_hearers(sent) | late_hearers(ahead)) >> node & 1 &&
            (is_logged(sent) != is_logged(ahead) || !sent->is_chained ||
             !ahead->is_chained);
@@ -482,7 +481,7 @@ check_order(struct message_clients *all, const struct message_client *client)
 
             for (int k = 0; k < 2; k++) {
                 if (heard[i].index < latest[k] &&
-                    !may_swap(all, sent, sent_at(all, latest[k]), client->node))
+                    !may_swap(sent, sent_at(all, latest[k]), client->node))
                     fault = "after a later one of its connection";
             }
             latest[is_logged(sent)] =

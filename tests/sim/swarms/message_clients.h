@@ -4,8 +4,8 @@
  * The oracles, for each subscriber:
  *
  * - No message arrives twice, or after NOQUORUM.
- * - A connection's answered messages arrive in order. From level 10, those that
- *   different nodes send may swap, if one of them crosses a troubled link.
+ * - A connection's answered messages arrive in order. Those that different
+ *   nodes send may swap, if one of them crosses a troubled link.
  * - The numbers that scripts take from a counter arrive in order, while there
  *   is one log.
  * - No event arrives twice. In a calm period, each fits the state that the

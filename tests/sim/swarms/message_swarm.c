@@ -1,11 +1,9 @@
 /*
  * The order and delivery of messages and events through delays, failures and a
- * division. Every fifth seed runs at level 9, as in a ring with release 0.7.
- * message_clients.h and message_timers.h have the oracles.
+ * division. message_clients.h and message_timers.h have the oracles.
  *
  *     message_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
  */
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/services/service/api.h"
@@ -18,8 +16,7 @@
 enum {
     DEFAULT_SEEDS = 3,
     WORK_MS = 200,
-    SHORT_MS = 1000, /* messages outlast this below level 10 */
-    LONG_MS = 2600,  /* feeds fall silent, and a cut-off node's chains end */
+    LONG_MS = 2600, /* feeds fall silent, and a cut-off node's chains end */
     OUTLASTED_MS = 20 * 1000,
     HANG_MS = 60 * 1000,
     FREE_BYTES = 250 * 1000,
@@ -130,7 +127,7 @@ may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
 
     if (fault >= SHUTDOWN) return 1U << node;
     if (fault == RESET) return 0;
-    if (ms > (world->level == 0 ? OUTLASTED_MS : SHORT_MS)) return ALL_HOMES;
+    if (ms > OUTLASTED_MS) return ALL_HOMES;
     for (uint32_t i = 0; i < HOMES && fault != PAUSE; i++) {
         if (dropped_at(world, i) > dropped[i]) nodes |= 1U << i;
     }
@@ -201,7 +198,7 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     inject(clients, fault, node, ms);
     work_for(clients, ms);
     if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
-    if (ms < LONG_MS || fault == PAUSE || world->level != 0)
+    if (ms < LONG_MS || fault == PAUSE)
         message_clients_note_healing(clients, began_ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
@@ -249,7 +246,6 @@ run_seed(struct ordered_world *world, struct message_clients *clients,
     world->ring.net_delay_ms = 1 + (int64_t)rng_below(&dice, 6);
     world->has_threads = rng_below(&dice, 2) == 0;
     world->log = rng_below(&dice, 4) == 0 ? &log : NULL;
-    if (seed % 5 == 0) world->level = FEATURE_LEVEL_9;
     ordered_start(world, seed, 2 + seed % 2, HOMES, is_noisy);
     ordered_live(world, 0);
     if (rng_below(&dice, 3) == 0)

@@ -86,11 +86,10 @@ close_client(struct timers *timers, struct listener *client)
     buf_deinit(&client->in);
 }
 
-/* Below level 11, a successor can repeat the event of a field. */
 static bool
-is_field(const struct timers *timers, uint32_t i)
+is_field(uint32_t i)
 {
-    return i % 2 == 1 && (i < RENEWED || timers->world->level == 0);
+    return i % 2 == 1;
 }
 
 /* Return false if the timer no longer exists. */
@@ -100,8 +99,8 @@ set_ttl(struct timers *timers, uint32_t i, int64_t ttl_ms)
     char line[80];
 
     (void)snprintf(line, sizeof(line), "%sPEXPIRE timer%u %lld%s",
-                   is_field(timers, i) ? "H" : "", i, (long long)ttl_ms,
-                   is_field(timers, i) ? " FIELDS 1 f" : "");
+                   is_field(i) ? "H" : "", i, (long long)ttl_ms,
+                   is_field(i) ? " FIELDS 1 f" : "");
     timers->all[i].due_ms = sim_now_ms(timers->world->sim) + ttl_ms;
     return strstr(sim_call(timers->world->sim, timers->home, line), ":1\r") !=
            NULL;

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "redis/command/server/stats/latency.h"
 #include "redis/command/server/stats/slowlog.h"
+#include "redis/command/txn/nest.h"
 #include "redis/resp/parse.h"
 
 #include <stdio.h>
@@ -14,6 +15,7 @@ static struct {
     struct cmd_env env;
     struct client client;
     struct reply reply;
+    bool has_old_rules;
 } stage;
 
 static void
@@ -101,9 +103,17 @@ play_run(const char *line, size_t *size)
     return play_run_args(args, (uint32_t)count, size);
 }
 
+void
+play_with_old_rules(bool has_old_rules)
+{
+    stage.has_old_rules = has_old_rules;
+}
+
 const char *
 play_run_args(const struct bytes *args, uint32_t count, size_t *size)
 {
+    struct nest_limits limits = nest_limits_here(&stage.env);
+    struct nest nest = {.limits = &limits};
     struct cmd_call call = {
         .env = &stage.env,
         .client = &stage.client,
@@ -114,6 +124,8 @@ play_run_args(const struct bytes *args, uint32_t count, size_t *size)
         .wall_ms = stage.env.wall_ms,
     };
 
+    limits.has_old_rules = stage.has_old_rules;
+    if (stage.has_old_rules) call.nest = &nest;
     call.spec = cmd_find(args, call.arg_count);
     stage.reply.out.used = 0;
     cmd_run(&call, false);

@@ -22,6 +22,8 @@ void play_begin(void);
 void play_end(void);
 void play_wait_ms(int64_t ms);
 void play_use_resp3(void);
+/* Run the next commands with nest_limits.has_old_rules, or without it again. */
+void play_with_old_rules(bool has_old_rules);
 struct cmd_env *play_env(void);
 
 /* Runs a command; its reply as bytes, terminated, until the next one. */

@@ -25,14 +25,13 @@ CASE(bloom, items_are_added_once_and_filters_scale)
     play_end();
 }
 
-CASE(bloom, large_filters_wait_for_level_5)
+CASE(bloom, an_old_prepare_keeps_its_smaller_limit)
 {
     play_begin();
-    play_env()->shared->feature_level = FEATURE_LEVEL_5 - 1;
+    play_with_old_rules(true);
     play("BF.RESERVE k 0.01 350000000",
-         "-ERR the filter would exceed 256 MiB or half of maxmemory; feature "
-         "level 5 allows 511 MiB");
-    play_env()->shared->feature_level = FEATURE_LEVEL_5;
+         "-ERR the filter would exceed 511 MiB or half of maxmemory");
+    play_with_old_rules(false);
     play("BF.RESERVE k 0.01 350000000", "+OK");
     play_end();
 }

@@ -85,14 +85,14 @@ CASE(json, a_failed_command_changes_nothing)
     play_end();
 }
 
-CASE(json, new_effects_wait_for_level_5)
+CASE(json, an_old_prepare_keeps_its_effects)
 {
     play_begin();
-    play_env()->shared->feature_level = FEATURE_LEVEL_5 - 1;
+    play_with_old_rules(true);
     play("JSON.SET k $ [1]", "+OK");
-    play("JSON.DEL k '$ [0]'", "-" CMD_LEVEL_ERROR);
+    play("JSON.DEL k '$ [0]'", "-ERR invalid path: unexpected blank");
     play("JSON.DEL k $[0]", ":1");
-    play_env()->shared->feature_level = FEATURE_LEVEL_5;
+    play_with_old_rules(false);
     play("JSON.DEL k $[0]", ":0");
     play("JSON.ARRAPPEND k . 1", ":1");
     play("JSON.DEL k '$ [0]'", ":1");

@@ -595,7 +595,6 @@ world_begin(struct world *world, uint32_t kind)
                                           .self = world->disk};
 
         disk_tier_attach(world->store, &tier);
-        disk_tier_allow_changes(world->store, true);
         world->disk->footer = footer_write;
     }
 }

@@ -80,7 +80,6 @@ bed_begin(struct bed *bed, struct store *store)
     (void)disk_work(bed->disk, bed->log, bed->now_ms);
     journal_attach(store, bed->log);
     disk_tier_attach(store, &tier);
-    disk_tier_allow_changes(store, true);
     store->is_tier_spent = true; /* so that headers leave memory too */
 }
 

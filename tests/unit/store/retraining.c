@@ -110,7 +110,6 @@ learner(uint64_t limit)
     store_compress_cold(store, true);
     store_limit(store, limit, POLICY_NOEVICTION);
     training_start(store, NULL, NULL);
-    training_allow(store, true);
     return store;
 }
 
@@ -260,9 +259,6 @@ nothing_is_learned_without_permission(void)
 {
     struct store *store = tight_learner();
 
-    training_allow(store, false);
-    CHECK(writes(store, 0, SOME));
-    training_allow(store, true);
     store_compress_cold(store, false);
     CHECK(writes(store, 0, SOME));
     store_compress_cold(store, true);
@@ -416,7 +412,6 @@ threads_write_while_dictionaries_change(bool is_forced)
 
     compression_force(store);
     training_start(store, wake, trainer);
-    training_allow(store, true);
     if (is_forced) training_force(store);
     for (uint32_t i = 0; i < WRITERS; i++)
         ASSERT(pthread_create(&threads[i], NULL, rewrite, &race) == 0);

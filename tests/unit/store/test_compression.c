@@ -451,42 +451,6 @@ CASE(compression, a_value_with_a_vector_is_compressed_but_logged_plain)
     disk_free(disk);
 }
 
-CASE(compression, before_level_8_only_cold_values_make_room_for_clients)
-{
-    struct store *store = limited(1, POLICY_NOEVICTION);
-    uint32_t count = 0;
-
-    compression_hold_back(store, true, WALL - 1000);
-    while (page_write(store, count, PAGE_NOISE))
-        count++;
-    cr_assert(count > 0 && count_plain(store, count) == count);
-    tick(store, 60);
-    write_pages(store, count, count + 1000, PAGE_NOISE);
-    compression_hold_back(store, false, WALL);
-    write_pages(store, count + 1000, PAGES, PAGE_NOISE);
-    finish(store);
-}
-
-CASE(compression, before_level_8_a_restarted_node_holds_what_fitted)
-{
-    struct store *from = limited(1, POLICY_NOEVICTION);
-    struct store *to = limited(2, POLICY_NOEVICTION);
-
-    write_pages(from, 0, PAGES, PAGE_NOISE);
-    compression_hold_back(to, true, WALL + 5000);
-    for (uint32_t i = 0; i < PAGES; i++) {
-        copy_page(from, to, i);
-        if (i % 100 == 0) (void)store_relieve(to, WALL);
-    }
-    read_pages(to, PAGES, 1, STORE_TOUCH);
-    cr_expect(!store_is_over_maxmemory(to));
-    write_pages(to, 0, 1, PAGE_NOISE); /* which gives it a vector */
-    cr_expect(!plain_is_compressible(to, stored(to, 0)) &&
-              count_plain(to, 1) == 1);
-    finish(from);
-    finish(to);
-}
-
 /* Just above half full. The pages below 1000 are compressed. */
 static struct store *
 tight(void)

@@ -62,7 +62,7 @@ get(struct store *store, uint32_t number)
     const struct store_key *key = key_of(store, number);
 
     if (store_get(store, key, STORE_TOUCH, WALL) != NULL) return true;
-    store_miss(store, key, true);
+    store_miss(store, key);
     return false;
 }
 

@@ -132,9 +132,8 @@ CASE(flush, watch_sees_only_its_own_key_come_and_go)
     struct store *store = make_store(1, true);
     struct store_key came = make_key(store, 0, "came");
     struct store_key absent = make_key(store, 0, "absent");
-    struct watch_token of_came = store_watch_token(store, &came, true, WALL);
-    struct watch_token of_absent =
-        store_watch_token(store, &absent, true, WALL);
+    struct watch_token of_came = store_watch_token(store, &came, WALL);
+    struct watch_token of_absent = store_watch_token(store, &absent, WALL);
 
     fill(store, 0);
     put_text(store, "came", "v", WALL);

@@ -34,27 +34,24 @@ overflow_the_table(struct store *store)
 
 CASE(watch, only_the_watched_key_counts_however_many_others_go)
 {
-    for (int has_level_6 = 0; has_level_6 < 2; has_level_6++) {
-        struct store *store = make_store(1, true);
-        struct store_key key = make_key(store, 0, "k");
-        struct watch_token token =
-            store_watch_token(store, &key, has_level_6, WALL);
+    struct store *store = make_store(1, true);
+    struct store_key key = make_key(store, 0, "k");
+    struct watch_token token = store_watch_token(store, &key, WALL);
 
-        overflow_the_table(store);
-        cr_expect(!store_has_changed(store, &key, token, WALL));
-        create_and_delete(store, "k");
-        overflow_the_table(store);
-        (void)store_watch_token(store, &key, has_level_6, WALL);
-        cr_expect(store_has_changed(store, &key, token, WALL));
-        store_free(store);
-    }
+    overflow_the_table(store);
+    cr_expect(!store_has_changed(store, &key, token, WALL));
+    create_and_delete(store, "k");
+    overflow_the_table(store);
+    (void)store_watch_token(store, &key, WALL);
+    cr_expect(store_has_changed(store, &key, token, WALL));
+    store_free(store);
 }
 
 CASE(watch, a_write_that_is_undone_is_no_change)
 {
     struct store *store = make_store(1, true);
     struct store_key key = make_key(store, 0, "k");
-    struct watch_token token = store_watch_token(store, &key, true, WALL);
+    struct watch_token token = store_watch_token(store, &key, WALL);
     struct entry_copy copy = {0};
 
     for (int is_written = 0; is_written < 2; is_written++) {
@@ -75,7 +72,7 @@ CASE(watch, a_token_works_in_any_year)
     struct store_key key = make_key(store, 0, "k");
 
     for (int64_t wall = WALL; wall < WALL + 60 * year_ms; wall += year_ms) {
-        struct watch_token token = store_watch_token(store, &key, true, wall);
+        struct watch_token token = store_watch_token(store, &key, wall);
 
         cr_assert(!store_has_changed(store, &key, token, wall));
         put_text(store, "k", "v", wall);
@@ -135,7 +132,7 @@ CASE(watch, a_late_tombstone_does_not_hide_a_write)
     struct found found;
 
     put_text(store, "other", "v", WALL);
-    token = store_watch_token(store, &key, true, WALL);
+    token = store_watch_token(store, &key, WALL);
     create_and_delete(store, "k");
     found = lookup_key(store, &key);
     entry_drop(store, &found, place_object(found.place), key.hash, WALL);
@@ -154,12 +151,12 @@ CASE(watch, a_repair_may_skip_a_write_that_was_flushed)
 {
     struct store *store = ring_store(1, 1);
     struct store_key key = make_key(store, 0, "k");
-    struct watch_token token = store_watch_token(store, &key, true, WALL);
+    struct watch_token token = store_watch_token(store, &key, WALL);
 
     store_raise_floor(store, 0, 0, stamp_next(STAMP_NEVER, WALL + 1, 2), WALL);
     watch_note_repair(store, 0);
     cr_expect(store_has_changed(store, &key, token, WALL));
-    token = store_watch_token(store, &key, true, WALL);
+    token = store_watch_token(store, &key, WALL);
     cr_expect(!store_has_changed(store, &key, token, WALL));
     store_free(store);
 }
@@ -178,7 +175,7 @@ CASE(watch, renewing_a_tombstone_is_no_change_and_hides_none)
         struct watch_token token;
 
         create_and_delete(store, "k");
-        token = store_watch_token(store, &key, true, WALL);
+        token = store_watch_token(store, &key, WALL);
         cr_assert(!store_delete(store, &key, WALL + 1));
         if (kind == DELETED) create_and_delete(store, "k");
         if (kind == EXPIRED || kind == FLUSHED) put_text(store, "k", "v", WALL);

@@ -170,7 +170,6 @@ changes_setuser(struct cmd_call *call)
         old != NULL ? changes_view(shared, old) : rules_new_user(name, options);
     /* Two users of one name differ even if made in the same millisecond. */
     user->birth = call->env->wall_us + atomic_load(&shared->users.generation);
-    options.db_count = key_locks_db_count(shared);
     is_valid =
         rules_apply(user, call->args + 3, call->arg_count - 3, options, &error);
     if (is_valid && old != NULL && bytes_equal(name, DEFAULT_NAME))
@@ -275,8 +274,6 @@ parse_file(struct cmd_call *call, struct bytes text, struct user_list *file)
     uint32_t count =
         user_file_read(call->env->shared->settings, text, file, &problems);
 
-    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5))
-        count += !user_file_fits_level_4(file, &problems);
     if (count > 0) {
         reply_errorf(call->reply,
                      "ERR %.*sWARNING: ACL errors detected, no change to the "

@@ -91,7 +91,6 @@ sentinel_password_share(struct cmd_call *call, struct bytes old,
     struct users *users = &call->env->shared->users;
     struct buf known = {0}, value = {0}, change = {0};
 
-    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) return;
     lock_take(&users->change_lock);
     (void)add_record(users->catalog, &known);
     if (find(&known, old) == SIZE_MAX) add_hash(&known, old);

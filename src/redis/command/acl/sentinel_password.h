@@ -1,10 +1,9 @@
 /*
  * sentinel_password.h - decide which sentinel-requirepass is in force.
  *
- * From feature level 5, CONFIG SET publishes the password for the whole ring. A
- * node uses it, unless it has since started with one of its own that no CONFIG
- * SET has replaced by another. An edited file therefore takes effect, and an
- * outdated one does not.
+ * CONFIG SET publishes the password for the whole ring. A node uses it, unless
+ * it has since started with one of its own that no CONFIG SET has replaced by
+ * another. An edited file therefore takes effect, and an outdated one does not.
  *
  *     CATALOG_SENTINEL_PASSWORD  "ring"  hash | up to 256 replaced hashes
  */

@@ -171,29 +171,3 @@ user_file_read_directives(const struct settings *settings,
         read_line(&reading, line, true);
     return reading.problem_count;
 }
-
-static bool
-names_high_database(const struct user *user)
-{
-    for (uint32_t i = 0; i < user->selector_count; i++) {
-        for (uint32_t db = STORE_LOW_DBS; db < STORE_DBS; db++) {
-            if (user->selectors[i].databases[db / 64] >> db % 64 & 1)
-                return true;
-        }
-    }
-    return false;
-}
-
-bool
-user_file_fits_level_4(const struct user_list *list, struct buf *problems)
-{
-    for (size_t i = 0; i < list->count; i++) {
-        if (!names_high_database(list->users[i])) continue;
-        buf_must_printf(problems,
-                        "user '%s': databases above 15 need feature level 5; "
-                        "add them after kula-ctl upgrade finalize\n",
-                        list->users[i]->name.data);
-        return false;
-    }
-    return true;
-}

@@ -17,8 +17,4 @@ uint32_t user_file_read_directives(const struct settings *settings,
                                    struct user_list *list,
                                    struct buf *problems);
 
-/* Return false, with a problem, if a user names a database above 15. Release
- * 0.2 would disable that user. */
-bool user_file_fits_level_4(const struct user_list *list, struct buf *problems);
-
 #endif

@@ -11,9 +11,6 @@
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
 #define TOO_LARGE "ERR the filter would exceed 511 MiB or half of maxmemory"
-#define TOO_LARGE_FOR_LEVEL                                                    \
-    "ERR the filter would exceed 256 MiB or half of maxmemory; feature level " \
-    "5 allows 511 MiB"
 
 enum {
     EXPANSION_MAX = 32768,
@@ -29,14 +26,8 @@ bytes_max(const struct cmd_call *call)
     struct nest_limits limits = nest_limits_of(call);
 
     return min_u64(limits.maxmemory > 0 ? limits.maxmemory / 2 : UINT64_MAX,
-                   limits.has_level_5 ? BLOOM_BYTES_MAX
-                                      : BLOOM_LEVEL_4_BYTES_MAX);
-}
-
-static const char *
-too_large(const struct cmd_call *call)
-{
-    return nest_limits_of(call).has_level_5 ? TOO_LARGE : TOO_LARGE_FOR_LEVEL;
+                   limits.has_old_rules ? BLOOM_OLD_BYTES_MAX
+                                        : BLOOM_BYTES_MAX);
 }
 
 /* ---- options ---- */
@@ -112,7 +103,7 @@ create(struct cmd_call *call, struct collection *filter,
        const struct bloom_options *options)
 {
     return bloom_create(filter, options, bytes_max(call)) ||
-           arguments_fail(call, too_large(call));
+           arguments_fail(call, TOO_LARGE);
 }
 
 static void
@@ -159,7 +150,7 @@ add_items(struct cmd_call *call, const struct request *request, bool is_array)
         if (outcome == BLOOM_FULL) {
             reply_error(call->reply, "ERR non scaling filter is full");
         } else if (outcome == BLOOM_TOO_LARGE) {
-            reply_error(call->reply, too_large(call));
+            reply_error(call->reply, TOO_LARGE);
         } else {
             reply_bool(call->reply, outcome == BLOOM_ADDED);
         }
@@ -366,7 +357,7 @@ run_load_chunk(struct cmd_call *call)
                totals.header_bytes != chunk.size) {
         reply_error(call->reply, BAD_DATA);
     } else if (totals.bytes > bytes_max(call)) {
-        reply_error(call->reply, too_large(call));
+        reply_error(call->reply, TOO_LARGE);
     } else {
         bloom_load_header(cmd_open_new(call, &call->key, TYPE_BLOOM, true),
                           chunk);

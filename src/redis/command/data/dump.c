@@ -172,10 +172,10 @@ decode_item(void *context, const struct rdb_item *item)
             store_expiry_clock(call->store, call->wall_ms));
     }
     if (!rdb_builder_add(&value->builder, item)) return false;
-    if (value->type != TYPE_BLOOM || nest_limits_of(call).has_level_5 ||
-        bloom_totals(value->view.collection).bytes <= BLOOM_LEVEL_4_BYTES_MAX)
+    if (value->type != TYPE_BLOOM || !nest_limits_of(call).has_old_rules ||
+        bloom_totals(value->view.collection).bytes <= BLOOM_OLD_BYTES_MAX)
         return true;
-    value->builder.error = "the Bloom filter needs feature level 5";
+    value->builder.error = "the Bloom filter is too large";
     return false;
 }
 
@@ -191,7 +191,7 @@ decode(struct cmd_call *call, struct bytes payload, struct decoded *value)
     if (!rdb_open_payload(&input, payload))
         return arguments_fail(call,
                               "ERR DUMP payload version or checksum are wrong");
-    input.skips_cbor = !nest_limits_of(call).has_level_5;
+    input.skips_cbor = nest_limits_of(call).has_old_rules;
     input.may_allocate = borrow;
     input.self = call;
     if (rdb_read_payload(&input, (struct rdb_key){0}, decode_item, value) &&

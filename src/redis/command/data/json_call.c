@@ -89,10 +89,10 @@ json_call_path(struct json_call *json, uint32_t at)
     if (error != NULL)
         reply_errorf(call->reply, "ERR invalid path at offset %zu: %s",
                      json->path.error_at, error);
-    if (nest_limits_of(call).has_level_5)
+    if (!nest_limits_of(call).has_old_rules)
         json->path.pattern_steps = &json->pattern_steps;
     else if (error == NULL && json->path.has_blanks)
-        return arguments_fail(call, CMD_LEVEL_ERROR);
+        return arguments_fail(call, "ERR invalid path: unexpected blank");
     return error == NULL;
 }
 
@@ -355,7 +355,7 @@ apply_one_of_many(struct json_call *json, const struct json_change *change,
         if (!effects_reserve(json->call, logged, true)) return no_memory;
         json->change_bytes += logged;
     }
-    if (!change->drops_values || !nest_limits_of(json->call).has_level_5)
+    if (!change->drops_values || nest_limits_of(json->call).has_old_rules)
         return NULL;
     size = steps_to_copy(json->doc) - size;
     if (size > 0) json->steps += STEPS_PER_ADDED_STEP * size;

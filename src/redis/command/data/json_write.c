@@ -216,7 +216,7 @@ is_emptied(const struct json_call *json)
     struct doc_value root = doc_at(json->doc, 0).value;
 
     return json_call_count(json) > 0 && doc_span_of(&root).count == 0 &&
-           nest_limits_of(json->call).has_level_5;
+           !nest_limits_of(json->call).has_old_rules;
 }
 
 /* The key goes with the root, or with the root's last child. */

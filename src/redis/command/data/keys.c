@@ -1,7 +1,6 @@
 /*
  * Commands over keys whatever they hold, and over whole databases.
  */
-#include "base/feature_level.h"
 #include "base/glob.h"
 #include "base/number.h"
 #include "redis/command/collections.h"
@@ -113,8 +112,7 @@ copy_collection(struct cmd_call *call, const struct object *object,
     collection_copy(copy, collection_view_open(&view, call->store, object));
     collection_view_close(&view);
     if (!cmd_commit(call, call->reply->out.used)) return false;
-    if (cmd_has_level(call->env->shared, FEATURE_LEVEL_5))
-        write_context_note_copy(call->store, &call->key, key);
+    write_context_note_copy(call->store, &call->key, key);
     return true;
 }
 
@@ -499,7 +497,6 @@ const struct cmd_spec cmd_keys_table[] = {
      .summary = "Deletes keys; here the same as DEL.",
      .syntax = "key [key ...]"},
     {.name = "kula.late_del", .group = "generic",
-     .level = FEATURE_LEVEL_8,
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_HEAD | CMD_WRITE | CMD_INTERNAL | CMD_SKIP_MONITOR,
      .key_first = 1, .key_last = -1, .key_step = 2,
@@ -666,7 +663,6 @@ const struct cmd_spec cmd_keys_table[] = {
      .summary = "FLUSHALL and FLUSHDB on their way to a primary.",
      .syntax = "database [from until]"},
     {.name = "kula.delivered", .group = "server",
-     .level = FEATURE_LEVEL_6,
      .args_min = 1, .args_max = 1,
      .flags = CMD_READONLY | CMD_INTERNAL | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,
      .route = CMD_ROUTE_PEER_FLUSH,
@@ -708,7 +704,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .summary = "A whole SCAN of a node's slots, if it has few keys.",
      .syntax = "cursor [argument [argument ...]]"},
     {.name = "kula.scan_ahead", .group = "server",
-     .args_min = 2, .args_max = CMD_ARGS_ANY, .level = FEATURE_LEVEL_6,
+     .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_READ,
      .run = run_between_nodes, .acl = "read slow",

@@ -59,7 +59,7 @@ static int64_t
 cap_entries_read(const struct cmd_call *call, const struct stream *stream,
                  int64_t count)
 {
-    if (count == STREAM_COUNT_UNKNOWN || !nest_limits_of(call).has_level_5)
+    if (count == STREAM_COUNT_UNKNOWN || nest_limits_of(call).has_old_rules)
         return count;
     return (int64_t)min_u64((uint64_t)count, stream->entries_added);
 }

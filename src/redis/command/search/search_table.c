@@ -17,7 +17,6 @@ leave_to_coordinator(struct cmd_call *call)
 /* clang-format off */
 const struct cmd_spec cmd_search_table[] = {
     {.name = "ft.search", .group = "search", .is_search = true,
-     .level = FEATURE_LEVEL_12,
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
@@ -30,7 +29,6 @@ const struct cmd_spec cmd_search_table[] = {
                "[PARAMS count <name value [name value ...]>] "
                "[TIMEOUT milliseconds] [DIALECT dialect]"},
     {.name = "ft.info", .group = "search", .is_search = true,
-     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 2,
      .flags = CMD_READONLY | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
@@ -39,7 +37,6 @@ const struct cmd_spec cmd_search_table[] = {
      .summary = "Describes an index, and counts its documents.",
      .syntax = "name"},
     {.name = "ft.dropindex", .group = "search", .is_search = true,
-     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 3,
      .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_NO_MULTI,
      .route = CMD_ROUTE_SEARCH,
@@ -48,7 +45,6 @@ const struct cmd_spec cmd_search_table[] = {
      .summary = "Deletes an index, and with DD its documents.",
      .syntax = "name [DD]"},
     {.name = "kula.search", .group = "server",
-     .level = FEATURE_LEVEL_12,
      .args_min = 5, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_SEARCH,
@@ -57,7 +53,6 @@ const struct cmd_spec cmd_search_table[] = {
      .summary = "FT.SEARCH on its way to a primary.",
      .syntax = "head index keys query [option ...]"},
     {.name = "kula.search_cancel", .group = "server",
-     .level = FEATURE_LEVEL_12,
      .args_min = 2, .args_max = 2,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_SEARCH,

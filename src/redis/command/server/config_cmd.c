@@ -255,18 +255,6 @@ set_all(struct cmd_call *call, const enum setting *ids, uint32_t count,
         if (error == NULL && (ids[*failed] == SETTING_WRITE_QUORUM ||
                               ids[*failed] == SETTING_MIN_REPLICAS_TO_WRITE))
             error = min_replicas_check(shared->settings);
-        if (ids[*failed] == SETTING_SLOPPY_QUORUM &&
-            !cmd_has_level(shared, FEATURE_LEVEL_8))
-            error = "it needs feature level 8; run kula-ctl upgrade finalize";
-        if (ids[*failed] == SETTING_SLOPPY_QUORUM &&
-            settings_int(shared->settings, ids[*failed]) == SLOPPY_MAJORITY &&
-            !cmd_has_level(shared, FEATURE_LEVEL_12))
-            error = "majority needs feature level 12; run kula-ctl upgrade "
-                    "finalize";
-        if (ids[*failed] == SETTING_ONLY_HOME_VOTES &&
-            settings_int(shared->settings, SETTING_ONLY_HOME_VOTES) &&
-            !cmd_has_level(shared, FEATURE_LEVEL_11))
-            error = "it needs feature level 11; run kula-ctl upgrade finalize";
         if (error != NULL) return error;
     }
     return NULL;

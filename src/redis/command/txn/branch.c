@@ -149,14 +149,13 @@ has_expired_since(const struct cmd_call *call, const struct store_key *key,
 }
 
 /* A script may never use the copy of a key, or ask only for its idle time. So
- * from level 8, its last request says which copies it has read. */
+ * its last request says which copies it has read. */
 static bool
 is_read_elsewhere(const struct cmd_call *call, uint32_t flags)
 {
     if (!(flags & BRANCH_KEY_COPY) || (flags & BRANCH_KEY_EXPORT))
         return flags & BRANCH_KEY_EXPORT;
-    return call->stage == NULL ||
-           !cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
+    return call->stage == NULL;
 }
 
 static enum branch_result
@@ -279,7 +278,7 @@ static bool
 locate_inner(const struct branch *branch, struct cmd_call *inner)
 {
     if ((inner->spec->flags & CMD_OTHER_DB) &&
-        branch->head.limits.has_level_5) {
+        !branch->head.limits.has_old_rules) {
         inner->db_count = STORE_DBS;
         if (!cmd_locate(inner, false)) return false;
         if (!has_key(branch, &inner->keys[1])) inner->db_count = 1;
@@ -641,8 +640,9 @@ stamp_and_commit(struct branch *branch)
                                 .count = call->key_count,
                                 .moment = {branch->head.fence}};
 
-    if (branch->head.phase == PHASE_FINISH && branch->head.limits.has_level_5 &&
-        context != NULL && !context->is_provisional) {
+    if (branch->head.phase == PHASE_FINISH &&
+        !branch->head.limits.has_old_rules && context != NULL &&
+        !context->is_provisional) {
         backdate_begin(&backdate);
     } else {
         for (uint32_t i = 0; i < call->key_count && branch->writes; i++)
@@ -680,7 +680,7 @@ run_checked(struct branch *branch)
         stage(branch);
     } else if (branch->head.phase == PHASE_PREPARE) {
         prepare(branch);
-        if (branch->head.limits.has_level_5) reply_moment(branch);
+        if (!branch->head.limits.has_old_rules) reply_moment(branch);
     } else {
         stamp_and_commit(branch);
     }
@@ -797,7 +797,7 @@ const struct cmd_spec cmd_branch_table[] = {
      .summary = "Checks that the keys which a transaction read are unchanged.",
      .syntax = "head commands"},
     {.name = "kula.preload", .group = "transactions",
-     .args_min = 3, .args_max = 3, .level = FEATURE_LEVEL_5,
+     .args_min = 3, .args_max = 3,
      .flags = CMD_WRITE | CMD_HEAD | BRANCH_FLAGS,
      .locate = locate_preload, .classify = classify, .route = CMD_ROUTE_COMMIT,
      .run = large_copy_run_preload, .acl = "write slow", .since = "1.0.0",

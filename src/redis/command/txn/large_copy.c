@@ -22,13 +22,11 @@ is_provisional(const struct cmd_call *call, uint32_t slot)
     return context != NULL && context->is_provisional;
 }
 
-/* A node without a bus has no level to raise. Its log must stay readable for
- * the previous release, which would otherwise start without the key. */
+/* A node without a bus has level 0, and always copies in one step. */
 static bool
 may_preload(const struct cmd_call *call, uint32_t slot)
 {
-    return call->env->shared->feature_level >= FEATURE_LEVEL_5 &&
-           !is_provisional(call, slot);
+    return call->env->shared->feature_level != 0 && !is_provisional(call, slot);
 }
 
 bool

@@ -11,7 +11,6 @@
  */
 #include "redis/command/txn/multi.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "redis/command/clock.h"
 #include "redis/command/container.h"
@@ -531,9 +530,7 @@ watch_one(const struct cmd_call *call, const struct store_key *key,
 static struct watch_token
 token_of(const struct cmd_call *call, const struct store_key *key)
 {
-    return store_watch_token(call->store, key,
-                             cmd_has_level(call->env->shared, FEATURE_LEVEL_6),
-                             call->wall_ms);
+    return store_watch_token(call->store, key, call->wall_ms);
 }
 
 void
@@ -684,7 +681,6 @@ const struct cmd_spec cmd_multi_table[] = {
      .args_min = 4,
      .args_max = CMD_ARGS_ANY,
      .flags = (PACKED_FLAGS & ~CMD_WRITE) | CMD_READONLY,
-     .level = FEATURE_LEVEL_6,
      .run = packed_run,
      .locate = packed_locate,
      .acl = "read slow",

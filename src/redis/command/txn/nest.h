@@ -44,9 +44,9 @@ nest_limits_here(const struct cmd_env *env)
     const struct settings *settings = env->shared->settings;
 
     return (struct nest_limits){
-        (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
-        (uint64_t)settings_int(settings, SETTING_PROTO_MAX_BULK_LEN),
-        cmd_has_level(env->shared, FEATURE_LEVEL_5)};
+        .maxmemory = (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
+        .bulk_bytes =
+            (uint64_t)settings_int(settings, SETTING_PROTO_MAX_BULK_LEN)};
 }
 
 static inline struct nest_limits

@@ -11,14 +11,6 @@
 #include "redis/command/txn/nest.h"
 #include "storage/persist/disk_tier.h"
 
-/* As in Redis 7.2, scripts may call BLPOP and the like, which do not block. */
-static bool
-is_allowed_pop(const struct cmd_call *call)
-{
-    return (call->spec->flags & CMD_BLOCKING) &&
-           cmd_has_level(call->env->shared, FEATURE_LEVEL_5);
-}
-
 /* As in Redis 7.4, they may call WAIT and WAITAOF too. A script commits only
  * when it ends, so those report no copy, and need no other node. */
 static bool
@@ -39,9 +31,10 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
     if (!cmd_has_arity(spec, count))
         return "ERR Wrong number of args calling Redis command from script";
     if (!cmd_has_level(call->env->shared, spec->level)) return CMD_LEVEL_ERROR;
-    /* Some with CMD_NO_MULTI lock a slot, which the script may hold. */
+    /* Some with CMD_NO_MULTI lock a slot, which the script may hold. As in
+     * Redis 7.2, scripts may call BLPOP and the like, which do not block. */
     if ((spec->flags & (CMD_NO_MULTI | CMD_NESTS)) ||
-        ((spec->flags & CMD_NOSCRIPT) && !is_allowed_pop(call) &&
+        ((spec->flags & CMD_NOSCRIPT) && !(spec->flags & CMD_BLOCKING) &&
          !is_wait(spec)))
         return "ERR This Redis command is not allowed from script";
     if ((outer->spec->flags & CMD_READONLY) &&

@@ -5,7 +5,6 @@
  */
 #include "redis/command/txn/packed.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "bus/wire.h"
@@ -413,9 +412,7 @@ packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
     packer.args[packer.arg_count++] = multi->flags & CMD_ANY_KEYS
                                           ? BYTES_LIT("kula.exec_nested")
                                           : BYTES_LIT("kula.exec");
-    pack_number(&packer, cmd_has_level(shared, FEATURE_LEVEL_5)
-                             ? key_locks_db_count(shared)
-                             : 0);
+    pack_number(&packer, key_locks_db_count(shared));
     pack_number(&packer, client->watched_count);
     for (i = 0; i < client->watched_count; i++) {
         const struct watched *watched = &client->watched[i];

@@ -7,7 +7,8 @@
  *
  * Numbers are decimal text. A watched key's database has a bit inserted at
  * value 16, which is set if the key was absent. `databases` is their number at
- * the client's node, or 0 below level 5. Clients can't send it.
+ * the client's node. With 0, the receiver's number applies. Clients can't send
+ * it.
  */
 #ifndef REDIS_COMMAND_TXN_PACKED_H
 #define REDIS_COMMAND_TXN_PACKED_H

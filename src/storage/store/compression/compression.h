@@ -40,13 +40,6 @@ void compression_finish(struct store *store, uint32_t slot);
 
 /* Count bytes that a loader has yet to read as if they were in memory. */
 void compression_expect(struct store *store, uint64_t bytes);
-/*
- * Say on each tick whether release 0.5 may have to hold this data. Clients then
- * get no more space than there: a recent write is compressed only once it is
- * cold, and a value with a vector never. What was written before the first call
- * is not recent, so a restarted node still takes in all that it held.
- */
-void compression_hold_back(struct store *store, bool holds, int64_t wall_ms);
 /* For tests: compress every value on arrival, even if it grows. */
 void compression_force(struct store *store);
 /* Return true if values are being compressed. */

@@ -99,7 +99,6 @@ visit_entry(struct store *store, struct found *found,
         plain_require_lap(store);
         return;
     }
-    if (!is_cold && plain_is_held_back(store, object)) return;
     if (plain_may_stay(store, found->place, (int64_t)size)) {
         if (compression_would_pay(store, object))
             plain_charge(store, slot_index(store, found->slot), (int64_t)size);
@@ -222,12 +221,10 @@ compress_postponed(struct store *store, struct postponed_value value)
     found = lookup_by_hash(store, value.slot, value.hash);
     if (found.place.bucket == NULL) return;
     size = (int64_t)object_value(place_object(found.place)).size;
-    if (plain_is_compressible(store, place_object(found.place))) {
-        if (plain_is_held_back(store, place_object(found.place))) return;
-        if (plain_may_stay(store, found.place, size)) {
-            plain_charge(store, value.slot, size);
-            return;
-        }
+    if (plain_is_compressible(store, place_object(found.place)) &&
+        plain_may_stay(store, found.place, size)) {
+        plain_charge(store, value.slot, size);
+        return;
     }
     (void)compression_compress(store, &found);
 }

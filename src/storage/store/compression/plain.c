@@ -47,22 +47,11 @@ plain_is_compressible(const struct store *store, const struct object *object)
 
     return (object_form(object) | FORM_INLINE) == FORM_INLINE &&
            !(object->flags & (OBJECT_SIBLINGS | OBJECT_TOMBSTONE)) &&
-           !((object->flags & OBJECT_VECTOR) &&
-             store->compression.recent_ms != 0) &&
            size >= store->compression.least_bytes && size <= CODEC_VALUE_MAX &&
            (size >= CODEC_VALUE_MIN || store->compression.is_forced ||
             training_wants(store, object, value)) &&
            !(rules_for_key(store, object_key(object)) &
              STORE_RULE_UNCOMPRESSED);
-}
-
-bool
-plain_is_held_back(const struct store *store, const struct object *object)
-{
-    int64_t recent_ms = store->compression.recent_ms;
-
-    return recent_ms != 0 && stamp_wall_ms(object->stamp) >= recent_ms &&
-           !store->compression.is_forced;
 }
 
 bool
@@ -131,7 +120,6 @@ plain_note_arrival(struct store *store, const struct store_key *key,
         plain_charge(store, key->slot, growth);
         return;
     }
-    if (plain_is_held_back(store, place_object(place))) return;
     add_arrival(store, key);
 }
 

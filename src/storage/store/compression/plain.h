@@ -60,8 +60,6 @@ plain_require_lap(struct store *store)
  * value that is too short for LZ4 also needs training_wants(). */
 bool plain_is_compressible(const struct store *store,
                            const struct object *object);
-/* Return true if it must be cold first; see compression_hold_back(). */
-bool plain_is_held_back(const struct store *store, const struct object *object);
 /* Return true if the entry is hot, and `more` bytes fit the hot share. */
 bool plain_may_stay(const struct store *store, struct place place,
                     int64_t more);

@@ -51,8 +51,7 @@ struct training {
     void (*wake)(void *self);
     void *self;
     _Atomic uint64_t flushed; /* sources */
-    _Atomic bool is_allowed;
-    _Atomic bool is_waiting; /* for training_run() */
+    _Atomic bool is_waiting;  /* for training_run() */
     bool is_forced;
     /* The rest changes under the lock. */
     _Atomic bool is_urgent;
@@ -86,7 +85,6 @@ void
 training_force(struct store *store)
 {
     store->compression.training->is_forced = true;
-    training_allow(store, true);
 }
 
 void
@@ -96,13 +94,6 @@ training_free(struct store *store)
     sample_clear(&store->compression.training->sample);
     mem_free(store->compression.training);
     dictionaries_free(store->compression.dictionaries);
-}
-
-void
-training_allow(struct store *store, bool is_allowed)
-{
-    if (store->compression.training != NULL)
-        store->compression.training->is_allowed = is_allowed;
 }
 
 struct dictionary_counts
@@ -194,7 +185,7 @@ training_has_use(const struct store *store)
 {
     const struct training *training = store->compression.training;
 
-    return training != NULL && training->is_allowed &&
+    return training != NULL &&
            (training->phase == PHASE_SAMPLING ||
             dictionaries_current(store->compression.dictionaries) != 0);
 }
@@ -242,7 +233,7 @@ training_wants(const struct store *store, const struct object *object,
 {
     struct training *training = store->compression.training;
 
-    if (training == NULL || !training->is_allowed) return false;
+    if (training == NULL) return false;
     return outcomes_of(training, value, kind_of(object))->misses <
                MISSES_VAIN ||
            training->phase == PHASE_SAMPLING ||

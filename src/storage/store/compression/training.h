@@ -29,8 +29,6 @@ void training_force(struct store *store);
 /* ---- These also accept a store without dictionaries. ---- */
 
 void training_free(struct store *store);
-/* Say whether the ring's feature level permits them. At first it does not. */
-void training_allow(struct store *store, bool is_allowed);
 void training_tick(struct store *store);
 /* Retire what was learned from a database, or from all if it is not one. */
 void training_note_flush(struct store *store, int32_t db);

@@ -57,10 +57,8 @@ void store_note_copy_read(struct store *store, uint32_t slot, uint64_t hash);
 enum { STORE_READ_MISSED = 1 << 14 };
 
 /* A client's read has not found the key. If another node evicts from the slot,
- * it is told only if `may_report`, and calls store_note_miss(). The slot must
- * be locked for both. */
-void store_miss(struct store *store, const struct store_key *key,
-                bool may_report);
+ * it is told, and calls store_note_miss(). The slot must be locked for both. */
+void store_miss(struct store *store, const struct store_key *key);
 void store_note_miss(struct store *store, uint32_t slot, uint64_t hash);
 
 #endif

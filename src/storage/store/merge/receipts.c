@@ -70,8 +70,7 @@ receipts_add(struct store *store, const struct store_key *key,
     struct object *object;
     struct found found;
 
-    if (!store->ring->shedding.writes_receipts ||
-        stamp.bits <= store_forgotten(store, key->slot).bits ||
+    if (stamp.bits <= store_forgotten(store, key->slot).bits ||
         stamp.bits <= slot_floor(store, key->slot, key->db).bits ||
         lookup_key(store, key).place.bucket == NULL)
         return false;

@@ -7,7 +7,7 @@
  * A receipt is the tombstone of a reserved name in the key's slot and database.
  * So it outlasts the key's overwrites, is replicated, repaired and logged like
  * any entry, and is purged when the horizon passes the write. Its stamp is not
- * provisional, and has node number 0. The name is a format of feature level 6:
+ * provisional, and has node number 0. The name is:
  *
  *     RECEIPT_PREFIX | 7 bytes of the key's hash | 2 bytes that select the slot
  *

@@ -134,10 +134,10 @@ count_item(pcre2_callout_block *block, void *context)
     return meter->steps < 0 ? PCRE2_ERROR_CALLOUT : 0;
 }
 
-/* A node of either release may run a prepared command, so both must refuse the
- * same searches until the level is raised. */
+/* An old prepare (txn/nest_limits.h) must refuse the same searches as when it
+ * was logged. */
 static int
-count_item_at_level_4(pcre2_callout_block *block, void *context)
+count_item_by_old_rules(pcre2_callout_block *block, void *context)
 {
     struct meter *meter = context;
     size_t at = block->current_position;
@@ -190,7 +190,7 @@ pattern_search_text(struct pattern **cache, struct bytes source,
     if (spare != NULL) meter.steps += *spare;
     if ((*cache)->code != NULL)
         result = match((*cache)->code, text, &meter,
-                       spare != NULL ? count_item : count_item_at_level_4);
+                       spare != NULL ? count_item : count_item_by_old_rules);
     if (spare != NULL) {
         *spare = meter.steps > *steps ? meter.steps - *steps : 0;
         meter.steps -= *spare;

@@ -44,7 +44,7 @@ locked_cells_refuse(struct local_set *local, const struct cell *cell,
 
     if (holder == NULL || cell->record.kind == RECORD_FLOOR ||
         !branch_read_head(holder->note.head, &head) ||
-        !head.limits.has_level_5 ||
+        head.limits.has_old_rules ||
         (cell->record.stamp.bits <= head.fence &&
          brings_nothing(sets, cell, since)))
         return false;

@@ -62,8 +62,7 @@ has_aliases(const struct cmd_call *call)
 bool
 cluster_compat_has_replica_port(const struct cmd_shared *shared)
 {
-    return settings_int(shared->settings, SETTING_CLUSTER_REPLICA_PORT) != 0 &&
-           cmd_has_level(shared, FEATURE_LEVEL_7);
+    return settings_int(shared->settings, SETTING_CLUSTER_REPLICA_PORT) != 0;
 }
 
 static void
@@ -281,7 +280,6 @@ has_zone_replicas(const struct cmd_call *call)
     const struct cmd_shared *shared = call->env->shared;
 
     return client_uses_library(call->client, "Glide") &&
-           cmd_has_level(shared, FEATURE_LEVEL_6) &&
            settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
 }
 

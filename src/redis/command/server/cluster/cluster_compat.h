@@ -13,7 +13,7 @@
 /* Call this for every command of a cluster client. */
 void cluster_compat_note(const struct cmd_call *call);
 
-/* Return true if cluster-replica-port is set and may be announced. */
+/* Return true if cluster-replica-port is set. */
 bool cluster_compat_has_replica_port(const struct cmd_shared *shared);
 
 /* The address in a MOVED whose purpose is that the client reloads its map. */

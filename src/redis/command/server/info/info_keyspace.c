@@ -188,8 +188,7 @@ info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
     wire_put_bytes(&context, bytes_of(text.data, at));
     wire_put_raw(&context, bytes_of(text.data + at, text.size - at));
     if (env->router == NULL || call->is_in_exec ||
-        (call->client->flags & CLIENT_PROXY) || call->client->id == 0 ||
-        !cmd_has_level(env->shared, FEATURE_LEVEL_7)) {
+        (call->client->flags & CLIENT_PROXY) || call->client->id == 0) {
         print_node(env->shared->store, buf_bytes(&context), &lines,
                    call->reply);
     } else {

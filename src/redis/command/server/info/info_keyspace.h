@@ -2,9 +2,9 @@
  * info_keyspace.h - the lines of INFO keyspace.
  *
  * Tools learn from them which databases exist. So every database that has keys
- * on some node is listed, but the figures count this node's copies. From
- * feature level 7, the other nodes answer TOPIC_DATABASES with a bitmap.
- * The ring's view has the figures of key_census.h instead.
+ * on some node is listed, but the figures count this node's copies. The other
+ * nodes answer TOPIC_DATABASES with a bitmap. The ring's view has the figures
+ * of key_census.h instead.
  */
 #ifndef REDIS_COMMAND_SERVER_INFO_INFO_KEYSPACE_H
 #define REDIS_COMMAND_SERVER_INFO_INFO_KEYSPACE_H

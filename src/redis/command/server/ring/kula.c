@@ -329,8 +329,6 @@ check_seen(struct cmd_call *call)
         if (!number_parse_int(call->args[i], &stamp))
             return "ERR SEEN takes the timestamps that KULA.SIBLINGS returns";
     }
-    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_11))
-        return CMD_LEVEL_ERROR;
     return has_unseen_value(call)
                ? "CONFLICT the key has a value that was not read; repeat "
                  "KULA.SIBLINGS, and merge again"
@@ -361,7 +359,7 @@ enum {
 const struct cmd_spec cmd_kula_table[] = {
     {.name = "kula.database", .group = "server",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_ADMIN | CMD_STALE | CMD_NO_MULTI, .level = FEATURE_LEVEL_5,
+     .flags = CMD_ADMIN | CMD_STALE | CMD_NO_MULTI,
      .run = admin_kula_database, .acl = "admin slow dangerous",
      .since = "0.3.0", .complexity = "O(N), N databases",
      .summary = "Shows or changes the eviction policy of a database.",
@@ -405,7 +403,7 @@ const struct cmd_spec cmd_kula_table[] = {
      .summary = "Quorums of this connection's requests.",
      .syntax = "[DEFAULT | RESET | [R r] [W w] [MODE mode]]"},
     {.name = "kula.view", .group = "connection",
-     .args_min = 1, .args_max = CMD_ARGS_ANY, .level = FEATURE_LEVEL_8,
+     .args_min = 1, .args_max = CMD_ARGS_ANY,
      .flags = CMD_LOADING | CMD_STALE | CMD_FAST | CMD_NO_MULTI | CMD_NOSCRIPT,
      .run = view_command, .acl = "fast connection",
      .since = "0.6.0", .complexity = "O(1)",

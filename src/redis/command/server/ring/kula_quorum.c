@@ -136,8 +136,7 @@ put_rule(struct cmd_call *call, struct bytes name,
             compression = rule->compression, scope = rule->quorum.scope;
     struct reply *reply = call->reply;
     char warning[POLICY_NAME_WARNING_BYTES];
-    bool warns = eviction.is_set && policy_name_warning(name, warning) &&
-                 cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
+    bool warns = eviction.is_set && policy_name_warning(name, warning);
 
     /* Rules without the newer options keep their six fields, so
      * that kula-ctl sees equal rules during a rolling upgrade. */
@@ -267,9 +266,6 @@ set_prefix(struct cmd_call *call)
         words[i] = call->args[3 + i];
     if (!prefix_rule_parse(&rule, words, count, why)) {
         reply_errorf(call->reply, "ERR %s", why);
-    } else if (rule.has_policy &&
-               !cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) {
-        reply_error(call->reply, CMD_LEVEL_ERROR);
     } else {
         change(call, &rule);
     }

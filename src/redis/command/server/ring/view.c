@@ -7,9 +7,7 @@
 bool
 view_is_ring(const struct cmd_shared *shared, const struct client *client)
 {
-    if ((client->flags & CLIENT_PROXY) || client->id == 0 ||
-        !cmd_has_level(shared, FEATURE_LEVEL_8))
-        return false;
+    if ((client->flags & CLIENT_PROXY) || client->id == 0) return false;
     if (client->view != VIEW_DEFAULT) return client->view == VIEW_RING;
     return !(client->flags & CLIENT_CLUSTER) && !client->sees_roles &&
            settings_int(shared->settings, SETTING_SERVER_VIEW) ==
@@ -20,8 +18,7 @@ bool
 view_may_relay(const struct cmd_call *call)
 {
     return call->env->router != NULL && !call->is_in_script &&
-           !(call->client->flags & CLIENT_PROXY) && call->client->id != 0 &&
-           cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
+           !(call->client->flags & CLIENT_PROXY) && call->client->id != 0;
 }
 
 void

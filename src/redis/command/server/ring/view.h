@@ -26,7 +26,7 @@ void view_run(struct cmd_call *call);
 /* KULA.VIEW [NODE | RING] */
 void view_command(struct cmd_call *call);
 /* Return true for KULA.VIEW NODE. It only narrows what a client sees, so it
- * needs no permission and no feature level. */
+ * needs no permission. */
 bool view_is_narrowing(const struct cmd_spec *spec, const struct bytes *args,
                        uint32_t arg_count);
 

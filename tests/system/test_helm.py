@@ -253,13 +253,15 @@ def installer(plane, tmp_path):
     return Installer(plane, tmp_path)
 
 
-def test_a_new_release_gets_the_recommended_settings_and_keeps_them(installer):
+def test_every_tool_renders_the_recommended_settings(plane, installer):
     lines = "server-view ring\nquorum-error-disconnect all\n"
     conf = installer.apply()
     assert lines in conf and installer.apply() == conf
+    assert "quorum-error-disconnect all" in plane.run("helm", "template", CHART)
     without = conf.replace(lines, "")
     assert installer.apply("--set", "recommendedSettings=false") == without
-    assert installer.apply("--reset-values") == without
+    assert installer.apply("--reuse-values") == without
+    assert installer.apply("--reset-values") == conf
 
 
 @pytest.mark.parametrize("values", [
@@ -269,13 +271,16 @@ def test_a_new_release_gets_the_recommended_settings_and_keeps_them(installer):
 def test_an_upgrade_from_the_last_chart_keeps_kula_conf(plane, installer,
                                                         tmp_path, values):
     old = old_chart(tmp_path)
+    # Without a cluster, that chart left out the recommended settings.
     before, after = (conf_of(plane.run("helm", "template", "kula", chart,
-                                       "--set", values))
-                     for chart in (old, CHART))
+                                       "--set", values + more))
+                     for chart, more in ((old, ",recommendedSettings=true"),
+                                         (CHART, "")))
     assert before == after
     for options in ["--reuse-values"], ["--set", values]:
         conf = installer.apply("--set", values, chart=old)
         assert installer.apply(*options) == conf
+    assert installer.apply("--set", values, chart=old) == conf
 
 
 @pytest.mark.parametrize("first, second, message", [
@@ -393,7 +398,7 @@ def test_without_a_cluster_the_service_suits_older_ones(plane):
 
 
 def test_the_server_view_is_set_only_on_request(plane):
-    assert "server-view" not in plane.run("helm", "template", CHART)
+    assert "--server-view" not in plane.run("helm", "template", CHART)
     assert "- --server-view\n            - ring\n" in plane.run(
         "helm", "template", CHART, "--set", "serverView=ring")
 

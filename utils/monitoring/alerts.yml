@@ -73,18 +73,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes for lack of memory or disk space."
 
-      # Full memory is normal with eviction or a disk tier. The part after
-      # the first "or" is for nodes up to 0.3, which lack the first metric.
+      # Full memory is normal with eviction or a disk tier.
       - alert: KulaMemoryNearLimit
         expr: >
           kula_memory_unevictable_bytes > 0.8 * (redis_memory_max_bytes > 0)
-          and kula_disk_max_bytes == 0
-          or (
-            redis_memory_used_rss_bytes > 0.9 * (redis_memory_max_bytes > 0)
-            and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
-            unless kula_eviction_rules > 0
-            or kula_memory_protected_bytes > 0.8 * (redis_memory_max_bytes > 0)
-          ) unless kula_memory_unevictable_bytes
           and kula_disk_max_bytes == 0
         for: 10m
         labels: {severity: warning}

@@ -141,50 +141,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: redis_memory_used_rss_bytes{job="kula", instance="a"}
-        values: 95x30
-      - series: redis_memory_max_bytes{job="kula", instance="a"}
-        values: 100x30
-      - series: kula_disk_max_bytes{job="kula", instance="a"}
-        values: 0x30
-      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="allkeys-lru"}
-        values: 1x14 stale
-      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
-        values: _x15 1x15
-    alert_rule_test:
-      - {alertname: KulaMemoryNearLimit, eval_time: 14m}
-      - alertname: KulaMemoryNearLimit
-        eval_time: 26m
-        exp_alerts:
-          - exp_labels: {job: kula, instance: a, severity: warning}
-            exp_annotations:
-              summary: a is near maxmemory and does not evict.
-
-  - interval: 1m
-    input_series:
-      - series: redis_memory_used_rss_bytes{job="kula", instance="a"}
-        values: 95x30
-      - series: redis_memory_max_bytes{job="kula", instance="a"}
-        values: 100x30
-      - series: kula_disk_max_bytes{job="kula", instance="a"}
-        values: 0x30
-      - series: kula_eviction_rules{job="kula", instance="a"}
-        values: 1x30
-      - series: kula_memory_protected_bytes{job="kula", instance="a"}
-        values: 10x14 85x15
-      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
-        values: 1x30
-    alert_rule_test:
-      - {alertname: KulaMemoryNearLimit, eval_time: 14m}
-      - alertname: KulaMemoryNearLimit
-        eval_time: 26m
-        exp_alerts:
-          - exp_labels: {job: kula, instance: a, severity: warning}
-            exp_annotations:
-              summary: a is near maxmemory and does not evict.
-
-  - interval: 1m
-    input_series:
       - series: kula_log_live_bytes{job="kula", instance="a"}
         values: 90x30
       - series: kula_log_capacity_bytes{job="kula", instance="a"}
@@ -322,10 +278,6 @@ tests:
         values: 0x30
       - series: kula_memory_unevictable_bytes{job="kula", instance="a"}
         values: 10x14 85x15
-      - series: redis_memory_used_rss_bytes{job="kula", instance="a"}
-        values: 95x30
-      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
-        values: 1x30
     alert_rule_test:
       - {alertname: KulaMemoryNearLimit, eval_time: 14m}
       - alertname: KulaMemoryNearLimit

@@ -3,7 +3,7 @@
 # all but the newest KEEP backups.
 set -eu
 
-# With ringSecret. This also drops the newline that the files of release 0.9 end in.
+# With ringSecret.
 if [ -e /run/kula/secret/backup.password ]; then
     REDISCLI_AUTH=$(cat /run/kula/secret/backup.password)
     export REDISCLI_AUTH

@@ -20,20 +20,6 @@ several definitions consult the installed ConfigMap.
 {{- end }}
 
 {{/*
-To Argo CD and `helm template`, every release looks new, because they see no cluster.
-A list tells that case apart: a real cluster answers even with an empty one.
-*/}}
-{{- define "kula.isRecommended" -}}
-{{- if kindIs "bool" .Values.recommendedSettings -}}
-{{ .Values.recommendedSettings }}
-{{- else if include "kula.installed" (list . "kula.conf") -}}
-{{ include "kula.installed" (list . "values.sh") | contains "RECOMMENDED=true" }}
-{{- else -}}
-{{ lookup "v1" "ConfigMap" .Release.Namespace "" | empty | not }}
-{{- end -}}
-{{- end }}
-
-{{/*
 An installed ring keeps its line, or its lack of one. Otherwise an upgrade could
 start to evict its queues.
 */}}
@@ -126,7 +112,7 @@ ring-secret-file /run/kula/secret/ring-secret
 replicas {{ include "kula.copies" . }}
 include /run/kula/private/pod.conf
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
-{{- if eq (include "kula.isRecommended" .) "true" }}
+{{- if .Values.recommendedSettings }}
 server-view ring
 quorum-error-disconnect all
 {{- end }}

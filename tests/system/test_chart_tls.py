@@ -29,7 +29,7 @@ def test_all_use_one_protocol(has_tls, config, is_https):
     assert re.findall(r'"scheme":"(\w+)"', text) == [
         "HTTPS" if is_https else "HTTP"] * 3
     assert ("scheme: https" in text) == is_https
-    assert ("{name: kula-tls, key: ca.crt}" in text) == has_tls
+    assert ('{name: "kula-tls", key: ca.crt}' in text) == has_tls
 
 
 def test_with_tls_no_password_goes_over_http():

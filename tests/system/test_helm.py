@@ -36,7 +36,7 @@ EVERYTHING = {
     "tls": {"enabled": True, "authClients": True}, "rack": "zone",
     "autoscaling": {"enabled": True},
     "persistence": {"storageClass": "fast", "annotations": {"a": "claim"}},
-    "image": {"tag": 1, "pullSecrets": [{"name": "registry"}]},
+    "image": {"tag": 20270105, "pullSecrets": [{"name": "registry"}]},
     "spread": {"zones": "DoNotSchedule"},
     "service": {"type": "LoadBalancer", "annotations": {"a": "b"},
                 "nodePort": 30379, "loadBalancerSourceRanges": ["10.0.0.0/8"]},
@@ -296,11 +296,11 @@ def test_a_release_cannot_gain_or_lose_its_ring_file(installer, first, second,
     ("copies=3", "evicts keys (allkeys-lru)"),
     ("config=maxmemory-policy noeviction", "refuses writes"),
     ("recommendedSettings=false", "need recommendedSettings=true"),
-    ("config=requirepass hunter2", "WARNING: config has a password"),
     ("service.type=NodePort", "also exposes the Sentinel port"),
     ("service.type=LoadBalancer,sentinel.enabled=false", "get service kula"),
     ("ringSecret=absent", "WARNING: The pods cannot start"),
     ("resources.limits.memory=1.5Gi", "WARNING: The memory request"),
+    ("resources.limits.memory=2147483648", "WARNING: The memory request"),
     ("resources.limits.memory=1024Mi", "evicts keys"),
     ("rack=zone,replicaCount=4", "WARNING: In three zones")])
 def test_the_notes(installer, values, wanted):
@@ -322,17 +322,67 @@ def test_the_notes_read_the_ring_file(plane, installer, tmp_path, space,
     assert wanted in notes and notes.count("WARNING") == wanted.count("WARNING")
 
 
-@pytest.mark.parametrize("line, is_secret", [
-    ("maxclients {}", False), ("requirepass {}", True),
-    ("maxclients 9\n  USER app on >{} ~* +@all", True),
-    ("tls-key-file-pass {}", True), ("ring-secret {}", True)])
-def test_a_secret_in_config_stays_out_of_the_pods(plane, line, is_secret):
-    first, second = (plane.run(
-        "helm", "template", "kula", CHART, "-s", "templates/statefulset.yaml",
-        "-f", "-", input=json.dumps({"config": line.format(word)}))
-        for word in (271828, 314159))
-    assert ("271828" not in first) == is_secret
-    assert first != second, "a change must restart the pods"
+def test_an_upgrade_turns_tls_off_only_without_pods(plane, installer, tmp_path):
+    conf = installer.apply("--set", "tls.enabled=true",
+                           chart=old_chart(tmp_path))
+    for options in ("--set=image.tag=2",
+                    "--reuse-values --set=tls.enabled=false"):
+        assert "turn TLS off" in installer.attempt(*options.split()).stderr
+    assert installer.apply("--reuse-values") == conf
+    installer.apply("--set", "replicaCount=0")
+    assert "tls-port" not in installer.apply("--set", "replicaCount=3")
+
+
+@pytest.mark.parametrize("tag", ["1", "20270105"])
+def test_reused_values_keep_a_numeric_tag_and_empty_keys(plane, installer,
+                                                         tmp_path, tag):
+    def read_image():
+        return plane.run("kubectl", "-n", installer.namespace, "get",
+                         "sts/kula", "-o", "jsonpath={..image}")
+
+    values = tmp_path / "values.yaml"
+    values.write_text("tls:\nauth:\n  password:\npodLabels:\nrack:\n")
+    installer.apply("--set", f"image.tag={tag}", chart=old_chart(tmp_path))
+    conf = installer.apply("--reuse-values", "-f", values)
+    assert installer.apply("--reuse-values", "--set", "replicaCount=5") == conf
+    assert read_image() == f"kula:{tag}"
+
+    values.write_text("image: {tag: 2.0}")
+    assert "in quotes" in installer.attempt("-f", values).stderr
+    installer.apply("--reuse-values", "--set-string", "image.tag=2.0")
+    assert read_image() == "kula:2.0"
+
+
+@pytest.mark.parametrize("word", ["1234567", "no"])
+def test_the_api_server_gets_names_and_labels_as_text(plane, word):
+    """The second word is quoted in the values, and must stay so."""
+    typed = word if word.isdigit() else f'"{word}"'
+    values = """
+        nameOverride: WORD
+        commonLabels: {build: WORD}
+        podLabels: {canary: true}
+        podAnnotations: {prometheus.io/port: 8379, absent: }
+        nodeSelector: {pool: WORD}
+        tolerations: [{key: pool, value: WORD}]
+        extraEnv: [{name: BUILD, value: WORD}]
+        priorityClassName: WORD
+        image: {tag: WORD, pullSecrets: [WORD]}
+        auth: {existingSecret: WORD, usersSecret: WORD}
+        tls: {enabled: true, existingSecret: WORD}
+        persistence: {storageClass: WORD, size: 10737418240}
+        service: {annotations: {timeout: 3600}}
+        backup: {enabled: true, existingClaim: WORD}
+        monitoring: {serviceMonitor: true, labels: {team: WORD}}
+        """.replace("WORD", typed)
+    space = f"text-{word}"
+    plane.create_namespace(space)
+    plane.run("helm", "install", "kula", CHART, "-n", space, "-f", "-", "--set",
+              "fullnameOverride=on", input=values)
+    found = plane.run("kubectl", "-n", space, "get", "sts/on", "-o", (
+        "jsonpath={..secretName} {..storageClassName} {..priorityClassName} "
+        "{..imagePullSecrets[0].name} {..nodeSelector.pool} "
+        "{..tolerations[0].value} {.metadata.labels.build}"))
+    assert found.split() == [word] * 9
 
 
 @pytest.mark.parametrize("rack, is_labelled", [("host", True), ("zone", False)])
@@ -547,14 +597,6 @@ def test_a_ring_file_with_an_older_folder(release):
                    "--json").stdout.count("noeviction")
     release.run("helm", "test", "kula")
     assert release.back_up() == 0
-
-
-def test_a_pod_reads_a_config_with_a_password_from_the_configmap(release):
-    release.apply(replicaCount=1, copies=1,
-                  config=QUICK["config"] + "user app on >hunter2 ~* +@all")
-    pod, = release.wait_healthy(1)
-    assert "app" in pod.client().acl_users()
-    assert "hunter2" not in str(pod.env)
 
 
 def test_a_pod_of_the_last_release_can_restart(release):

@@ -183,7 +183,8 @@ def rotate(cluster, app, user):
 
 def test_a_ring_file_through_its_life(cluster):
     cluster.follow("--kubernetes", **{
-        "image.repository=REGISTRY/kula,image.tag=1": f"{USUAL},{BACKUP}"})
+        "--set-string image.repository=REGISTRY/kula,image.tag=1":
+            f"--set {USUAL},{BACKUP}"})
     cluster.wait_healthy()
     cluster("helm test kula")
     status = cluster.status()

@@ -58,7 +58,7 @@ sentinel-port {{ .Values.sentinel.enabled | ternary 26379 0 }}
 {{- if ne $names "mymaster" }}
 sentinel-master-names {{ $names }}
 {{- end }}
-{{- if (.Values.cluster).enabled }}
+{{- if .Values.cluster.enabled }}
 cluster-client-port 7379
 {{- end }}
 {{- with .Values.maxmemoryPolicy }}
@@ -99,7 +99,7 @@ protected-mode no
 sentinel-port 26379
 sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
-{{- if (.Values.cluster).enabled }}
+{{- if .Values.cluster.enabled }}
 cluster-client-port 7379
 {{- end }}
 {{- if .Values.auth.usersSecret }}
@@ -126,19 +126,37 @@ admin-bind * -::*
 admin-port 8379
 {{- end }}
 
-{{/* Not empty if `config` has a secret. Anyone who can describe a pod sees its environment. */}}
-{{- define "kula.configHasSecret" -}}
-{{- $names := `user|\S*pass|masterauth|ring-secret|scale-(in|out)-command` -}}
-{{- if regexMatch (printf `(?im)^[ \t]*["']?(%s)["']?[ \t]` $names) (toString .Values.config) }}true{{ end -}}
+{{/*
+An upgrade that forgets --reuse-values would send passwords in the clear, and delete
+the CA. Without pods it is meant: nodes with and without TLS cannot connect anyway.
+*/}}
+{{- define "kula.checkTls" -}}
+{{- $line := `(?im)^[ \t]*tls-port[ \t]+` -}}
+{{- $hadTls := regexMatch (print $line "[1-9]") (include "kula.installed" (list . "kula.conf")) -}}
+{{- if and $hadTls (not (regexMatch $line (include "kula.conf" .))) (ne (include "kula.size" .) "0") -}}
+{{- fail "this upgrade would turn TLS off; set tls.enabled again, or use --reuse-values. To turn it off, also set replicaCount=0, and then raise the count again" -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+`config` goes into a ConfigMap and the pods' environment, which many can read. The
+scaling commands count as secrets, because they usually carry a token.
+*/}}
+{{- define "kula.checkConfig" -}}
+{{- $secret := `(\S*pass|masterauth|ring-secret|scale-(in|out)-command)["']?[ \t]+([^"'\s]|"[^"]|'[^'])` -}}
+{{- $user := `user["']?[ \t].*[ \t]["']?([<>]|[#!][0-9a-f]{64})` -}}
+{{- with regexFind (printf `(?im)^[ \t]*["']?(%s|%s)` $secret $user) .Values.config -}}
+{{- fail (printf "config has a password or another secret in its line '%s', which the ConfigMap would show. Put it in a Secret: auth.password, auth.usersSecret, the ring file, or a file from extraVolumes that config includes" (regexFind `[\w-]+` .)) -}}
+{{- end -}}
 {{- end }}
 
 {{/* Nothing here may depend on the replica count: a change restarts the pods. */}}
 {{- define "kula.conf" -}}
 {{ include (empty .Values.ringSecret | ternary "kula.plainConf" "kula.ringFileConf") . }}
-{{- range $prefix, $policy := (.Values.eviction).prefixes }}
+{{- range $prefix, $policy := .Values.eviction.prefixes }}
 eviction-policy-prefix {{ quote $prefix }} {{ $policy }}
 {{- end }}
-{{- range $db, $policy := (.Values.eviction).databases }}
+{{- range $db, $policy := .Values.eviction.databases }}
 eviction-policy-database {{ $db }} {{ $policy }}
 {{- end }}
 include /etc/kula/bootstrap.conf

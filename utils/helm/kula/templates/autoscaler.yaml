@@ -1,9 +1,10 @@
+{{- include "kula.readValues" . -}}
 {{- if .Values.autoscaling.enabled -}}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 {{ include "kula.metadata" (list . "") }}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ include "kula.name" . }}}
+  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ include "kula.name" . | quote }}}
   minReplicas: {{ .Values.autoscaling.minReplicas }}
   maxReplicas: {{ .Values.autoscaling.maxReplicas }}
   metrics:

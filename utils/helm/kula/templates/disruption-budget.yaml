@@ -1,3 +1,4 @@
+{{- include "kula.readValues" . -}}
 {{- if .Values.podDisruptionBudget.enabled -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,3 +1,4 @@
+{{- include "kula.readValues" . -}}
 {{- if .Values.networkPolicy.enabled -}}
 {{- $nodes := dict "podSelector" (dict "matchLabels" (include "kula.selector" . | fromYaml)) }}
 {{- $tools := dict "podSelector" (dict "matchLabels" (include "kula.toolSelector" . | fromYaml)) -}}
@@ -19,7 +20,7 @@ spec:
       {{- end }}
     - ports:
         - port: 8379
-        {{- range concat (.Values.sidecars | default list) (.Values.initContainers | default list) }}
+        {{- range concat .Values.sidecars .Values.initContainers }}
         {{- range .ports }}
         - {port: {{ .containerPort }}, protocol: {{ .protocol | default "TCP" }}}
         {{- end }}

@@ -1,8 +1,9 @@
+{{- include "kula.readValues" . -}}
 {{- $name := include "kula.name" . -}}
 apiVersion: v1
 kind: ServiceAccount
 {{ include "kula.metadata" (list . "") }}
-  {{- with (.Values.serviceAccount).annotations }}
+  {{- with .Values.serviceAccount.annotations }}
   annotations: {{ toJson . }}
   {{- end }}
 automountServiceAccountToken: false
@@ -15,15 +16,15 @@ kind: Role
 rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
-    resourceNames: [{{ $name }}]
+    resourceNames: [{{ quote $name }}]
     verbs: [get{{ if .Values.autoscaling.enabled }}, patch{{ end }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 {{ include "kula.metadata" (list . "") }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ quote $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ quote $name }}, namespace: {{ .Release.Namespace | quote }}}
 {{- if eq .Values.rack "zone" }}
 {{- $global := printf "%s:%s" .Release.Namespace $name | quote }}
 ---
@@ -45,5 +46,5 @@ metadata:
     {{- include "kula.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $global }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ quote $name }}, namespace: {{ .Release.Namespace | quote }}}
 {{- end }}

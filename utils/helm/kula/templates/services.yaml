@@ -1,3 +1,4 @@
+{{- include "kula.readValues" . -}}
 apiVersion: v1
 kind: Service
 {{ include "kula.metadata" (list . "") }}
@@ -9,7 +10,7 @@ spec:
   {{- with .Values.service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
-  {{- if ne (toString .Values.service.preferSameZone) "false" }}
+  {{- if .Values.service.preferSameZone }}
   {{- /* Only a real cluster lists kinds. Without one, the version is Helm's guess, and the older name is safe. */}}
   {{- if and (.Capabilities.APIVersions.Has "v1/Service") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) }}
   trafficDistribution: PreferSameZone
@@ -21,7 +22,7 @@ spec:
     {{- include "kula.selector" . | nindent 4 }}
   ports:
     {{- range $name, $port := include "kula.clientPorts" . | fromYaml }}
-    - name: {{ $name }}
+    - name: {{ quote $name }}
       port: {{ $port }}
       {{- if and (eq $name "client") $.Values.service.nodePort }}
       nodePort: {{ $.Values.service.nodePort }}

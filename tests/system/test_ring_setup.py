@@ -120,9 +120,11 @@ def test_mistaken_arguments_create_nothing(ring):
 def test_examples_of_the_help_run(tmp_path):
     for verb in "init", "adduser", "rekey":
         for example in re.findall(r"\$ kula-ctl (.*)", ctl(f"help {verb}")):
-            ctl(example.replace("'", ""), cwd=tmp_path)
+            # --finish connects to the seeds, so they must be on loopback.
+            ctl(example.replace("'", "").replace("10.0.0.", "127.0.3."),
+                cwd=tmp_path)
             ctl("rekey shop --finish --force", cwd=tmp_path)
-    ring = (tmp_path / "shop/ring").read_text().replace("10.0.0.", "127.0.3.")
+    ring = (tmp_path / "shop/ring").read_text()
     for example in re.findall(r"\$ kula-ctl (.*) <", ctl("help join")):
         ctl(f"{example} --into etc --address 127.0.3.1", cwd=tmp_path,
             input=ring)
@@ -192,6 +194,7 @@ def test_join_refuses_a_wrong_file_and_shows_no_secret(ring, tmp_path):
 
 def test_rekey_adds_passwords_and_finish_drops_the_old(ring):
     ring.write_text(ring.read_text() + "user guest on nopass +ping\n"
+                    "user a/b on >e +ping\n"
                     'user "jobs" on ">a b" >c (~q* +get) # >d\n')
     first = contents(ring.parent)
     join(ring.read_text())
@@ -213,7 +216,9 @@ def test_rekey_adds_passwords_and_finish_drops_the_old(ring):
         assert "--finish" in ctl(line, 8)
     assert contents(ring.parent) == second
 
-    assert json.loads(ctl("rekey shop --finish --force --json"))["finished"]
+    told = json.loads(ctl("rekey shop --finish --force --json"))
+    assert told["finished"] and told["unchanged_users"] == ["a/b"]
+    assert "No node has listed its users" in told["warnings"][-1]
     assert sorted(contents(ring.parent)) == sorted([*first, "jobs.password"])
     assert value(ring, 'user "jobs"') == f"on {jobs} (~q* +get) # >d"
     assert re.findall("#.*? ", value(ring, "user app")) == \

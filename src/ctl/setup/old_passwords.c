@@ -119,6 +119,13 @@ old_passwords_find(struct old_passwords *old, const struct ring_edit *edit)
     buf_deinit(&before);
 }
 
+bool
+old_passwords_has(const struct old_passwords *old, const char *user,
+                  const char *rule)
+{
+    return is_recorded(buf_bytes(&old->records), user, rule);
+}
+
 void
 old_passwords_deinit(struct old_passwords *old)
 {

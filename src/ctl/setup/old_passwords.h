@@ -26,6 +26,9 @@ bool old_passwords_add(const struct directive *user, struct bytes password,
 /* Fill in a zeroed `old`. A user never loses its last password. */
 void old_passwords_find(struct old_passwords *old,
                         const struct ring_edit *edit);
+/* Return true if `rule` is recorded as an old password of the user. */
+bool old_passwords_has(const struct old_passwords *old, const char *user,
+                       const char *rule);
 void old_passwords_deinit(struct old_passwords *old);
 /* A ring_editor that removes the old passwords and their records. */
 bool old_passwords_drop(const struct old_passwords *old,

@@ -13,6 +13,7 @@
 #include "ctl/setup/outcome.h"
 #include "ctl/setup/password.h"
 #include "ctl/setup/ring_option.h"
+#include "ctl/setup/spared_users.h"
 #include "ctl/wait.h"
 
 #include <stdio.h>
@@ -25,7 +26,8 @@ struct rekey {
     const char *user; /* NULL: the CA and all secrets */
     struct ring_edit edit;
     struct old_passwords old;
-    struct buf changed; /* "NAME PASSWORD" lines, of the users that got one */
+    struct buf changed;  /* "NAME PASSWORD" lines, of the users that got one */
+    struct gather lists; /* each node's ACL LIST, if they were asked */
     bool has_admin_changed;
     struct outcome outcome;
 };
@@ -59,24 +61,30 @@ has_new_passwords(const struct rekey *rekey, const redisReply *users)
     return true;
 }
 
+static bool
+list_users(struct rekey *rekey)
+{
+    gather_deinit(&rekey->lists);
+    return gather_run(&rekey->lists, rekey->ctl, 2,
+                      (const char *[]){"ACL", "LIST"});
+}
+
 /* Add a line for each member that does not show that it has the ring file. The
  * login proves the CA and requirepass, and ACL LIST has the other passwords. */
 static void
-list_lagging_nodes(const struct rekey *rekey, struct buf *out)
+list_lagging_nodes(struct rekey *rekey, struct buf *out)
 {
-    struct gather gather;
+    const struct gather *lists = &rekey->lists;
 
-    if (!gather_run(&gather, rekey->ctl, 2, (const char *[]){"ACL", "LIST"}))
-        buf_must_printf(out, "%s\n", gather.error);
-    gather_put_missing(&gather, out);
-    for (uint32_t i = 0; i < gather.count; i++) {
-        const struct gathered *node = &gather.nodes[i];
+    if (!list_users(rekey)) buf_must_printf(out, "%s\n", lists->error);
+    gather_put_missing(lists, out);
+    for (uint32_t i = 0; i < lists->count; i++) {
+        const struct gathered *node = &lists->nodes[i];
 
         if (node->answer != NULL && !has_new_passwords(rekey, node->answer))
             buf_must_printf(out, "node %lld (%s) lacks a new password\n",
                             (long long)node->number, node->address);
     }
-    gather_deinit(&gather);
 }
 
 /* Only the old files give access to a node that has missed the first run. */
@@ -113,6 +121,24 @@ check_deployed(struct rekey *rekey)
     }
     buf_deinit(&lagging);
     return code;
+}
+
+/* With --force, the nodes that answer are still asked for their users. Pods
+ * cannot be reached from outside their cluster. */
+static int
+name_spared_users(struct rekey *rekey)
+{
+    struct kubernetes place;
+
+    if (rekey->ctl->is_forced && !kubernetes_of(&place, &rekey->edit.ring)) {
+        int code = ring_option_impose(rekey->ctl, rekey->edit.path);
+
+        if (code != CTL_OK) return code;
+        (void)list_users(rekey);
+    }
+    spared_users_report(&rekey->lists, &rekey->edit, &rekey->old,
+                        &rekey->outcome);
+    return CTL_OK;
 }
 
 static bool
@@ -158,6 +184,8 @@ finish(struct rekey *rekey)
         return CTL_OK;
     }
     code = rekey->ctl->is_forced ? CTL_OK : check_deployed(rekey);
+    if (code == CTL_OK && authority_has_previous(edit->ring.authority))
+        code = name_spared_users(rekey);
     if (code != CTL_OK) return code;
     (void)ring_edit_lines(edit, drop_old, &rekey->old);
     authority_drop_previous(edit->ring.authority);
@@ -318,7 +346,8 @@ describe_all(struct rekey *rekey)
                     path);
     ring_edit_put_deploy(&rekey->edit, true, steps);
     buf_must_printf(steps, "Give the clients the new ca.crt and their "
-                           "passwords. Review ACL LIST.\n");
+                           "passwords. Users that are not in the ring file "
+                           "keep theirs; --finish names them.\n");
     ring_edit_put_finish(&rekey->edit, steps);
 }
 
@@ -393,6 +422,7 @@ rekey_run(struct ctl *ctl)
     code = outcome_finish(&rekey.outcome, ctl, code);
     ring_edit_close(&rekey.edit);
     old_passwords_deinit(&rekey.old);
+    gather_deinit(&rekey.lists);
     buf_deinit(&rekey.changed);
     return code;
 }

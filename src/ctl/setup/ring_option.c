@@ -147,6 +147,9 @@ choose_seed(struct ctl *ctl, const struct ring_copy *ring)
     }
     left_ms = deadline_ms - wait_now_ms();
     if (ctl->wait_ms > 0) ctl->wait_ms = left_ms > 0 ? left_ms : 0;
+    set_host(ctl, bytes_str(ring->seeds[chosen]));
+    /* rekey --finish --force needs no answer, and has its own warning. */
+    if (ctl->is_finishing && ctl->is_forced) return;
     if (best == ANSWER_NONE && ring->seed_count > 1)
         fprintf(stderr, "kula-ctl: none of the %u seeds of ring %s answers\n",
                 ring->seed_count, ring->name);
@@ -157,7 +160,6 @@ choose_seed(struct ctl *ctl, const struct ring_copy *ring)
                 "Check that it is this ring's current file. After a rekey, use "
                 "ring.old until the nodes have the new one\n",
                 strcmp(ctl->ring, "-") == 0 ? "stdin" : ctl->ring);
-    set_host(ctl, bytes_str(ring->seeds[chosen]));
 }
 
 /* The default host, 127.0.0.1, is right unless `bind` names an address. */

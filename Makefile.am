@@ -88,7 +88,8 @@ check_long_scripts =
 # Every C file under src/ is built, so a new one needs no entry anywhere.
 all_sources := $(sort $(shell cd $(top_srcdir) && \
 	find src -mindepth 2 -name '[a-z]*.c'))
-generated = src/system/admin/embedded.c src/ctl/manual_lines.c
+generated = src/system/admin/embedded.c src/ctl/manual_lines.c \
+	src/ctl/setup/scripts.c
 found = $(patsubst %.c,%.o,$(filter-out $(generated),$(all_sources)))
 ctl_OBJECTS = $(filter src/ctl/%,$(found))
 system_OBJECTS = $(filter src/system/%,$(found))

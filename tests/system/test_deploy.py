@@ -1,6 +1,7 @@
 """kula-ctl deploy, on hosts with a real sshd."""
 
 import json
+import os
 import re
 import shutil
 
@@ -13,6 +14,7 @@ from ssh_hosts import ssh_hosts
 from test_rekey import Load, is_at_a_restart
 
 DEPLOY = "kula-ctl deploy shop --yes"
+STARTED = "echo == kula deploy ==; echo == kula deploy == >&2"
 
 
 @pytest.fixture(autouse=True)
@@ -215,11 +217,115 @@ def test_adds_tls_beside_a_plain_port(tmp_path):
         assert hosts.logins("app", hosts.password("app")) == 3
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 2])
+def test_restarts_a_small_ring_with_an_announced_outage(tmp_path, count):
+    def logins():
+        return hosts.logins("app", hosts.password("app"))
+
+    with ssh_hosts(tmp_path, count) as hosts:
+        hosts.start_ring()
+        cli = ("redis-cli --tls --cacert shop/ca.crt -h 10.0.0.1 --user app "
+               f"--no-auth-warning --pass {hosts.password('app')}")
+        assert hosts.sh(f"{cli} SET key kept") == "OK\n"
+        assert "an outage" in hosts.sh("kula-ctl deploy shop --restart", 2)
+        assert "an outage" in hosts.sh(f"{DEPLOY} --restart")
+        assert hosts.restarts() == [1] * count and logins() == count
+        assert hosts.sh(f"{cli} GET key") == "kept\n"
+
+        hosts.sh("cp shop/ring whole; echo appendonly no >>shop/ring")
+        assert "without a commit log" in hosts.sh(f"{DEPLOY} --restart", 8)
+        assert hosts.have_file() == []
+
+        # The outage is accepted, but not a node that could not return.
+        hosts.sh("cp whole shop/ring; echo ring-name other "
+                 ">>/etc/netns/10.0.0.1/kula/kula.conf")
+        assert "could not return" in hosts.sh(f"{DEPLOY} --restart", 1)
+        assert hosts.restarts() == [1] * count
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("write_quorum, code", [(2, 8), (1, 0)])
+def test_two_hosts_without_a_log_restart_only_with_permits(
+        tmp_path, write_quorum, code):
+    with ssh_hosts(tmp_path, 2) as hosts:
+        hosts.start_ring(f"s/^appendonly.*/write-quorum {write_quorum}\\n"
+                         f"read-quorum {write_quorum}\\nappendonly no/")
+        assert "an outage" not in hosts.sh(f"{DEPLOY} --restart", code)
+        assert hosts.restarts() == [int(code == 0)] * 2
+
+
+@pytest.mark.full
+def test_a_host_that_is_not_ready_says_what_it_lacks(tmp_path):
+    with ssh_hosts(tmp_path, 1) as hosts:
+        hosts.sh("kula-ctl init shop 10.0.0.1")
+        assert "has no /etc/kula/ring" in hosts.sh(DEPLOY, 3)
+        hosts.sh("ssh 10.0.0.1 kula-ctl join zone-a <shop/ring")
+        assert re.search("does not answer: .*refused", hosts.sh(DEPLOY, 3))
+        hosts.sh("rm /run/bin/kula-ctl")
+        said = hosts.sh(f"/run/new/{DEPLOY}", 3)
+        assert "kula-ctl is not installed" in said and "are down" not in said
+
+
+@pytest.mark.parametrize("host, cause", [
+    ("echo Log in as ops.; exit 142", "Log in as ops."),
+    ("echo Log in as ops.", "the login runs no commands. Log in as ops."),
+    ("echo Use sudo wisely. >&2; echo Permission denied >&2; exit 255",
+     "Use sudo wisely. Permission denied"),
+    (f"echo sudo: cannot resolve >&2; {STARTED}; cat shop/ring; "
+     "echo No space >&2; exit 1", "No space"),
+    (f"{STARTED}; cat shop/ring; exit 9", "exit status 9"),
+    ("seq 9999 >&2; exit 255", None)])
+def test_an_error_has_the_cause_and_nothing_else(tmp_path, host, cause):
+    run(CTL, "init", "shop", "127.0.0.1", cwd=tmp_path, check=True)
+    done = run(CTL, "deploy", "shop", "--json", cwd=tmp_path,
+               env={"KULA_SSH": f"{host}; :"})
+    error = json.loads(done.stdout)["hosts"][0]["error"]
+    assert done.returncode == 3
+    assert error == cause if cause else (
+        error.endswith("9998 9999") and len(error) < 2000)
+
+
+@pytest.mark.parametrize("config, has_limit", [
+    ("", True), ("ConnectTimeout 60", False), ("ProxyJump gate", False),
+    ("ProxyCommand login-first %h", False)])
+def test_the_users_timeout_and_proxy_win(tmp_path, config, has_limit):
+    """The real ssh only evaluates its configuration."""
+    ssh = shutil.which("ssh") or pytest.skip("needs ssh")
+    (tmp_path / "config").write_text(config)
+    (tmp_path / "ssh").write_text(f"""#!/bin/sh
+        [ "$1" != -G ] || exec {ssh} -F config "$@"
+        echo "$@" >arguments""")
+    (tmp_path / "ssh").chmod(0o755)
+    run(CTL, "init", "shop", "127.0.0.1", cwd=tmp_path, check=True)
+    run(CTL, "deploy", "shop", cwd=tmp_path,
+        env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    line, = (tmp_path / "arguments").read_text().splitlines()
+    assert ("ConnectTimeout" in line) == has_limit
+    assert not set(line) & set("!\\"), "csh and fish would change these"
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("option", ["", "--force"])
+def test_a_rekey_names_the_users_that_keep_a_password(tmp_path, option):
+    with ssh_hosts(tmp_path, 1) as hosts:
+        hosts.start_ring()
+        for user in "ledger on '>imported'", "\"it's\" on '>a'", "guest nopass":
+            assert "OK" in hosts.sh(
+                "redis-cli --tls --cacert shop/ca.crt -h 10.0.0.1 -a "
+                f"$(sed -n 's/^requirepass //p' shop/ring) ACL SETUSER {user}")
+        hosts.sh(f"kula-ctl rekey shop; {DEPLOY}")
+        told = json.loads(hosts.sh(
+            f"kula-ctl rekey shop --finish {option} --json"))
+        assert sorted(told["unchanged_users"]) == ["it's", "ledger"]
+        assert len(told["warnings"]) == 2
+
+
 def test_a_named_host_with_another_ca_gets_only_that_advice(tmp_path):
     for name in "shop", "other":
         run(CTL, "init", name, "127.0.0.1", cwd=tmp_path, check=True)
     done = run(CTL, "deploy", "shop", "127.0.0.1", cwd=tmp_path, env={
-        "KULA_SSH": "echo == ring file ==; /bin/cat other/ring; :"})
+        "KULA_SSH": f"{STARTED}; echo == ring file ==; cat other/ring; :"})
     assert done.returncode == 3 and "join --force" in done.stdout
     assert done.stderr.endswith("each named host has failed\n")
 

@@ -20,6 +20,7 @@ struct deploy {
     const struct ctl *ctl;
     char path[PATH_MAX]; /* of the ring file */
     struct deploy_ring ring;
+    bool is_outage;            /* the restarts will interrupt all clients */
     struct buf warnings;       /* lines */
     char error[CTL_ERROR_MAX]; /* why it has failed in the end, or "" */
 };
@@ -109,6 +110,10 @@ say_plan(const struct deploy *deploy)
         if (ring->hosts[i]->error.used > 0 &&
             (ring->hosts[i]->is_target || count == 0))
             say_error(deploy, ring->hosts[i]);
+        else if (count == 0 && ring->hosts[i]->silence.used > 0)
+            say(deploy, "%s: its node does not answer: %.*s\n",
+                ring->hosts[i]->destination, (int)ring->hosts[i]->silence.used,
+                ring->hosts[i]->silence.data);
     }
     for (uint32_t i = 0; i < ring->member_count; i++) {
         if (!ring->members[i].is_live && deploy->ctl->word_count == 1)
@@ -138,14 +143,51 @@ check_age(const struct deploy *deploy)
 }
 
 static int
+plan_restarts(struct deploy *deploy)
+{
+    enum deploy_restart cost = deploy_ring_judge_restart(&deploy->ring);
+
+    deploy->is_outage = cost == DEPLOY_WITH_OUTAGE;
+    if (deploy->is_outage)
+        buf_must_printf(&deploy->warnings,
+                        "This ring is too small to spare a node. Clients will "
+                        "see an outage during each restart. The commit log "
+                        "keeps the keys.\n");
+    if (cost != DEPLOY_WITH_LOSS) return CTL_OK;
+    (void)snprintf(
+        deploy->error, sizeof(deploy->error),
+        "nothing changed: this ring is too small to spare a node, "
+        "and without a commit log a restart can lose keys. To accept "
+        "that, deploy without --restart, and run 'systemctl restart "
+        "kula-server' on every host at once");
+    return CTL_REFUSED;
+}
+
+/* Say what to try if no host can get the file. */
+static const char *
+explain_no_target(const struct deploy *deploy)
+{
+    if (deploy->ctl->word_count > 1) return "each named host has failed";
+    for (uint32_t i = 0; i < deploy->ring.host_count; i++) {
+        if (deploy->ring.hosts[i]->error.used == 0)
+            return "no host with a live member was reached. If the nodes are "
+                   "down, or ssh knows the hosts by other names, name them "
+                   "after the folder";
+    }
+    return "each host has failed. If ssh knows the hosts by other names, name "
+           "them after the folder";
+}
+
+static int
 confirm(const struct deploy *deploy, uint32_t count)
 {
     char question[PATH_MAX + 100];
 
     (void)snprintf(question, sizeof(question), "Deploy %s to %u host%s%s?",
                    deploy->path, count, count == 1 ? "" : "s",
-                   deploy->ctl->is_restarting ? ", and restart each in turn"
-                                              : "");
+                   deploy->is_outage ? ", and restart each, with an outage"
+                   : deploy->ctl->is_restarting ? ", and restart each in turn"
+                                                : "");
     return ctl_confirm(deploy->ctl, question);
 }
 
@@ -217,7 +259,7 @@ restart(struct deploy *deploy)
 
         if (!host->has_loaded) continue;
         say(deploy, "%s: restarting\n", host->destination);
-        deploy_host_restart(host, wait_s);
+        deploy_host_restart(host, wait_s, deploy->is_outage);
         if (host->is_restarted) continue;
         say_error(deploy, host);
         (void)snprintf(deploy->error, sizeof(deploy->error),
@@ -312,18 +354,14 @@ run(struct deploy *deploy)
     if (code != CTL_OK) return code;
     count = say_plan(deploy);
     ring_copy_warn(&deploy->ring.file, &deploy->warnings);
+    if (ctl->is_restarting) code = plan_restarts(deploy);
     say_lines(deploy, "Warning: ", buf_bytes(&deploy->warnings));
     if (count == 0) {
-        (void)snprintf(
-            deploy->error, sizeof(deploy->error), "nothing changed: %s",
-            ctl->word_count > 1
-                ? "each named host has failed"
-                : "no host with a live member was reached. If the nodes are "
-                  "down, or ssh knows the hosts by other names, name them "
-                  "after the folder");
+        (void)snprintf(deploy->error, sizeof(deploy->error),
+                       "nothing changed: %s", explain_no_target(deploy));
         return report(deploy, CTL_NO_CONNECTION);
     }
-    if (ctl->is_dry_run) return report(deploy, CTL_OK);
+    if (ctl->is_dry_run || code != CTL_OK) return report(deploy, code);
     code = confirm(deploy, count);
     if (code != CTL_OK) return code;
     code = install(deploy);

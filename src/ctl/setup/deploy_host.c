@@ -3,31 +3,22 @@
 #include "base/ascii.h"
 #include "config/text_file.h"
 #include "ctl/setup/remote.h"
+#include "ctl/setup/scripts.h"
 
 #include <stdio.h>
 
-/* A login shell may print something of its own first. */
 #define OBJECT_START "{\"schema\":"
 #define FILE_START "== ring file =="
 #define WARNING "Warning: "
 
-/* A new client port waits for a restart. Until then, the host's kula-ctl
- * reaches the node only with the former file, so that is kept. FIND_NODE puts
- * the options for it in $at, or deletes it once it is needless. */
-#define INSTALLED HOST_FOLDER "/" RING_FILE
-#define FORMER INSTALLED ".running"
-#define KEEP_FORMER "test -f " FORMER " || cp -p " INSTALLED " " FORMER "; "
-#define FIND_NODE                                                              \
-    "at=; if test -f " FORMER "; then kula-ctl version >/dev/null 2>&1 && "    \
-    "rm " FORMER " || at=\"--ring " FORMER " -h 127.0.0.1\"; fi; "
-
-enum { SCRIPT_ROOM = 2048, RELOAD_WAIT_S = 15 };
+enum { ARGUMENTS_ROOM = 200, RELOAD_WAIT_S = 15 };
 
 void
 deploy_host_deinit(struct deploy_host *host)
 {
     ring_copy_deinit(&host->installed);
     json_decref(host->nodes);
+    buf_deinit(&host->silence);
     buf_deinit(&host->error);
 }
 
@@ -60,25 +51,41 @@ find(const struct buf *out, const char *mark)
     return bytes_of(start, out->used - (size_t)(start - out->data));
 }
 
+/* Return kula-ctl's JSON object in `out`, or NULL. */
 static json_t *
-parse_nodes(const struct buf *out)
+parse_object(const struct buf *out)
 {
     struct bytes text = find(out, OBJECT_START);
-    json_t *object =
-        json_loadb(text.data, text.size, JSON_DISABLE_EOF_CHECK, NULL);
-    json_t *nodes = json_incref(json_object_get(object, "nodes"));
 
+    return json_loadb(text.data, text.size, JSON_DISABLE_EOF_CHECK, NULL);
+}
+
+static void
+take_nodes(struct deploy_host *host, const struct buf *out)
+{
+    json_t *object = parse_object(out);
+
+    json_decref(host->nodes);
+    host->nodes = json_incref(json_object_get(object, "nodes"));
+    host->silence.used = 0;
+    remote_put_text(bytes_str(deploy_host_field(object, "error")),
+                    &host->silence);
     json_decref(object);
-    return nodes;
+}
+
+/* Call a step of deploy_host.sh. */
+static struct remote_call
+call_of(const struct deploy_host *host, const char *arguments)
+{
+    return (struct remote_call){.destination = host->destination,
+                                .script = script_deploy_host,
+                                .arguments = arguments};
 }
 
 void
 deploy_host_inspect(struct deploy_host *host)
 {
-    const struct remote_call call = {
-        .destination = host->destination,
-        .script = FIND_NODE "kula-ctl nodes $at --json 2>/dev/null || true; "
-                            "echo " FILE_START "; cat " INSTALLED};
+    const struct remote_call call = call_of(host, "inspect");
     struct buf out = {0};
 
     if (remote_run(&call, &out, &host->error)) {
@@ -86,7 +93,7 @@ deploy_host_inspect(struct deploy_host *host)
 
         (void)text_file_next_line(&text);
         if (ring_copy_parse(&host->installed, text) == CTL_OK) {
-            host->nodes = parse_nodes(&out);
+            take_nodes(host, &out);
         } else {
             buf_must_printf(&host->error,
                             "its ring file is damaged; replace it there with "
@@ -111,16 +118,6 @@ take_warnings(const struct deploy_host *host, struct bytes said,
     }
 }
 
-/* A node of release 0.9 has no digest. There a login has to suffice. */
-static bool
-has_digest(const struct deploy_host *host, const char *wanted)
-{
-    const json_t *self = deploy_host_self(host);
-    const char *digest = deploy_host_field(self, "ring_file");
-
-    return self != NULL && (digest[0] == '\0' || strcmp(digest, wanted) == 0);
-}
-
 /* kula-ctl prefers the TLS port. */
 static bool
 keeps_port(const struct settings *from, const struct settings *to)
@@ -136,26 +133,21 @@ void
 deploy_host_install(struct deploy_host *host, const struct ring_copy *ring,
                     struct buf *warnings)
 {
-    char script[SCRIPT_ROOM];
-    const struct remote_call call = {.destination = host->destination,
-                                     .script = script,
-                                     .input = buf_bytes(&ring->text)};
+    char arguments[ARGUMENTS_ROOM];
+    struct remote_call call = call_of(host, arguments);
     struct buf out = {0};
 
-    (void)snprintf(
-        script, sizeof(script),
-        "%skula-ctl join; systemctl reload kula-server || { echo It has the "
-        "file, but its node does not run. >&2; exit 1; }; " FIND_NODE
-        "end=$(($(date +%%s) + %d)); while test $(date +%%s) -lt $end; do "
-        "sleep 0.1; seen=$(kula-ctl nodes $at --json 2>/dev/null) || continue; "
-        "case $seen in *%s*) break;; *ring_file???[0-9a-f]*) ;; *) break;; "
-        "esac; done; printf %%s \"$seen\"",
-        keeps_port(host->installed.settings, ring->settings) ? "" : KEEP_FORMER,
-        (int)RELOAD_WAIT_S, ring->file->digest);
+    (void)snprintf(arguments, sizeof(arguments), "install %s %d %s",
+                   ring->file->digest, (int)RELOAD_WAIT_S,
+                   keeps_port(host->installed.settings, ring->settings)
+                       ? "same-port"
+                       : "new-port");
+    call.input = buf_bytes(&ring->text);
     if (remote_run(&call, &out, &host->error)) {
-        json_decref(host->nodes);
-        host->nodes = parse_nodes(&out);
-        host->has_loaded = has_digest(host, ring->file->digest);
+        take_nodes(host, &out);
+        host->has_loaded =
+            strcmp(deploy_host_field(deploy_host_self(host), "ring_file"),
+                   ring->file->digest) == 0;
         if (!host->has_loaded)
             buf_must_printf(&host->error,
                             "it has the file, but its node has not loaded it "
@@ -167,27 +159,15 @@ deploy_host_install(struct deploy_host *host, const struct ring_copy *ring,
 }
 
 void
-deploy_host_restart(struct deploy_host *host, int64_t wait_s)
+deploy_host_restart(struct deploy_host *host, int64_t wait_s, bool is_outage)
 {
-    char script[SCRIPT_ROOM];
-    const struct remote_call call = {.destination = host->destination,
-                                     .script = script,
-                                     .shows_errors = true};
+    char arguments[ARGUMENTS_ROOM];
+    struct remote_call call = call_of(host, arguments);
     struct buf out = {0};
 
-    /* Only the output of the step that fails is kept. If the former port
-     * stays, the status uses it: the later nodes may not have TLS yet. */
-    (void)snprintf(
-        script, sizeof(script),
-        "fail() { printf \"%%s %%s\" \"$1\" \"$said\"; exit 1; }; " FIND_NODE
-        "said=$(kula-ctl safe-to-stop $at --reserve --wait) || fail \"not "
-        "restarted:\"; "
-        "said=$(systemctl restart kula-server 2>&1) || fail \"the restart "
-        "failed:\"; "
-        "test -z \"$at\" || kula-ctl version $at >/dev/null 2>&1 || at=; "
-        "said=$(kula-ctl status $at --wait=%lld) || { said=$(echo \"$said\" | "
-        "head -n 1); fail \"restarted, but:\"; }; rm -f " FORMER,
-        (long long)wait_s);
+    (void)snprintf(arguments, sizeof(arguments), "restart %lld %s",
+                   (long long)wait_s, is_outage ? "outage" : "permit");
+    call.shows_errors = true;
     host->is_restarted = remote_run(&call, &out, &host->error);
     if (!host->is_restarted && out.used > 0) {
         host->error.used = 0;
@@ -197,18 +177,18 @@ deploy_host_restart(struct deploy_host *host, int64_t wait_s)
 }
 
 json_t *
-deploy_host_status(const struct deploy_host *host)
+deploy_host_ask(const struct deploy_host *host, const char *verb)
 {
-    const struct remote_call call = {.destination = host->destination,
-                                     .script = FIND_NODE
-                                     "kula-ctl status $at --json"};
+    char arguments[ARGUMENTS_ROOM];
+    const struct remote_call call = call_of(host, arguments);
     struct buf out = {0}, error = {0};
-    json_t *nodes;
+    json_t *object;
 
-    /* It lists the nodes even if the ring is not healthy. */
+    (void)snprintf(arguments, sizeof(arguments), "ask %s", verb);
+    /* A negative answer has an exit code, but is still an answer. */
     (void)remote_run(&call, &out, &error);
-    nodes = parse_nodes(&out);
+    object = parse_object(&out);
     buf_deinit(&out);
     buf_deinit(&error);
-    return nodes;
+    return object;
 }

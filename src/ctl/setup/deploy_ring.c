@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { WITNESSES = 2 };
+enum { WITNESSES = 2, MEMBERS_TO_SPARE_ONE = 3 };
 
 static struct deploy_host *
 inspect(struct deploy_ring *ring, const char *destination)
@@ -172,7 +172,8 @@ deploy_ring_survey(struct deploy_ring *ring, const char **named,
 static void
 confirm_by_status(struct deploy_ring *ring, const struct deploy_host *host)
 {
-    json_t *rows = deploy_host_status(host);
+    json_t *status = deploy_host_ask(host, "status");
+    const json_t *rows = json_object_get(status, "nodes");
 
     for (uint32_t i = 0; i < ring->member_count; i++) {
         const json_t *row = find_row(rows, ring->members[i].id);
@@ -181,7 +182,7 @@ confirm_by_status(struct deploy_ring *ring, const struct deploy_host *host)
             strcmp(deploy_host_field(row, "ring_file"),
                    ring->file.file->digest) == 0;
     }
-    json_decref(rows);
+    json_decref(status);
 }
 
 void
@@ -205,6 +206,52 @@ deploy_ring_confirm(struct deploy_ring *ring)
     for (uint32_t i = 0; i < ring->member_count; i++)
         is_in_doubt |= ring->members[i].is_live && !ring->members[i].has_loaded;
     if (is_in_doubt && informant != NULL) confirm_by_status(ring, informant);
+}
+
+static bool
+is_safe_to_stop(const struct deploy_host *host)
+{
+    json_t *verdict = deploy_host_ask(host, "safe-to-stop --force");
+    bool is_safe = !json_is_false(json_object_get(verdict, "safe"));
+
+    json_decref(verdict);
+    return is_safe;
+}
+
+static bool
+keeps_log(const struct deploy_ring *ring, const struct deploy_host *host)
+{
+    json_t *disks = deploy_host_ask(host, "disk");
+    const json_t *rows = json_object_get(disks, "nodes");
+    bool has_log = json_array_size(rows) > 0;
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        has_log &=
+            json_is_true(json_object_get(json_array_get(rows, i), "log"));
+    json_decref(disks);
+    /* The restart would also put the new file into effect. */
+    return has_log &&
+           (settings_int(ring->file.settings, SETTING_APPENDONLY) ||
+            !settings_int(host->installed.settings, SETTING_APPENDONLY));
+}
+
+enum deploy_restart
+deploy_ring_judge_restart(const struct deploy_ring *ring)
+{
+    if (ring->member_count >= MEMBERS_TO_SPARE_ONE) return DEPLOY_IN_TURN;
+    /* The others' verdict means nothing while a member is down. */
+    for (uint32_t i = 0; i < ring->member_count; i++) {
+        if (!ring->members[i].is_live) return DEPLOY_IN_TURN;
+    }
+    for (uint32_t i = 0; i < ring->host_count; i++) {
+        const struct deploy_host *host = ring->hosts[i];
+
+        /* With a W of 1, even two nodes can spare one. */
+        if (host->is_target && has_view(host) && !is_safe_to_stop(host))
+            return keeps_log(ring, host) ? DEPLOY_WITH_OUTAGE
+                                         : DEPLOY_WITH_LOSS;
+    }
+    return DEPLOY_IN_TURN;
 }
 
 void

@@ -32,6 +32,15 @@ void deploy_ring_survey(struct deploy_ring *ring, const char **named,
                         uint32_t named_count);
 /* After the installation: find out which members have loaded the file. */
 void deploy_ring_confirm(struct deploy_ring *ring);
+
+enum deploy_restart {
+    DEPLOY_IN_TURN,     /* the ring serves throughout */
+    DEPLOY_WITH_OUTAGE, /* it is too small for that, but has commit logs */
+    DEPLOY_WITH_LOSS    /* it is too small, and a node may lack its log */
+};
+
+/* After the survey: find out what restarting the targets would cost. */
+enum deploy_restart deploy_ring_judge_restart(const struct deploy_ring *ring);
 void deploy_ring_deinit(struct deploy_ring *ring);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * remote.h - run a shell script as root on another host, through the ssh
- * program. It uses sudo if ssh logs in as another user.
+ * remote.h - run a shell script on another host, through the ssh program, and
+ * say why if that fails.
  */
 #ifndef CTL_SETUP_REMOTE_H
 #define CTL_SETUP_REMOTE_H
@@ -9,9 +9,11 @@
 
 struct remote_call {
     const char *destination;
-    /* For sh -e. Any login shell passes it on unchanged, as long as it has no
-     * single quote, backslash, newline or exclamation mark. */
+    /* Its text, of scripts.h. Before all else that it prints, it writes the
+     * line
+     * "== kula deploy ==" to each stream that is collected. */
     const char *script;
+    const char *arguments; /* words that need no quotes */
     struct bytes input;
     bool shows_errors; /* its standard error is ours, and is not collected */
 };
@@ -20,7 +22,8 @@ struct remote_call {
  * in a ProxyCommand. */
 bool remote_is_destination(const char *word);
 /* Append the script's standard output to `out`. Return false if it or ssh has
- * failed, and append the reason to `error`, as one line of printable text. */
+ * failed, and write the reason to an empty `error`, as one line of printable
+ * text. */
 bool remote_run(const struct remote_call *call, struct buf *out,
                 struct buf *error);
 /* Append a host's text as one line, without control characters. */

@@ -586,7 +586,7 @@ def test_users_cluster_port_policy_and_backup(release):
 
 
 def test_a_ring_file_with_an_older_folder(release):
-    """Release 0.9 ended each password file with a newline."""
+    """In an old folder, each password file ends with a newline."""
     folder = release.add_ring_file()
     api, base = release.kubelet.plane.api, release.kubelet.base
     api("PATCH", f"{base}/secrets/shop", {"stringData": {

@@ -4,7 +4,7 @@
  *     kula-backup   the Unix milliseconds of its moment
  *     kula-user     a user's name, a space and its rules; one for each user
  *     kula-rule     "prefix POLICY NAME" or "database POLICY INDEX"; one for
- *                   each eviction rule. From feature level 9, also
+ *                   each eviction rule. Also
  *                   "compression yes|no PREFIX".
  *     kula-index    the arguments of FT.CREATE (migrate/index_command.h); one
  *                   for each search index

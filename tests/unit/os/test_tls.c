@@ -92,7 +92,7 @@ receive(struct end *end, size_t most)
         end->received += plain.data[i] == 'k';
 }
 
-/* `updaters` has a bit for each end. The others act as release 0.7 does. */
+/* `updaters` has a bit for each end. The others start no update. */
 static void
 transfer(int version, int sender, int updaters)
 {

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "system/os/process/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +23,6 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -56,15 +56,6 @@ static void
 on_signal(int number)
 {
     stop_signal = number;
-}
-
-static void
-pause_ms(long ms)
-{
-    const struct timespec pause = {.tv_sec = ms / 1000,
-                                   .tv_nsec = ms % 1000 * 1000000L};
-
-    (void)nanosleep(&pause, NULL);
 }
 
 /* ---- what is needed ---- */
@@ -258,11 +249,11 @@ stop(struct demo *demo)
 
     signal_all(demo, SIGTERM);
     for (left_ms = STOP_MS; runs_any(demo) && left_ms > 0; left_ms -= 20) {
-        if (reap(demo, &status) == 0) pause_ms(20);
+        if (reap(demo, &status) == 0) clock_rest(20 * 1000);
     }
     signal_all(demo, SIGKILL);
     while (runs_any(demo)) {
-        if (reap(demo, &status) == 0) pause_ms(20);
+        if (reap(demo, &status) == 0) clock_rest(20 * 1000);
     }
     if (demo->dir[0] != '\0')
         (void)nftw(demo->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
@@ -348,7 +339,7 @@ wait_until_ready(struct demo *demo)
                             "node %u exited during startup", ended);
         }
         if (is_ready(demo)) return CTL_OK;
-        pause_ms(100);
+        clock_rest(100 * 1000);
     }
     return ctl_fail(demo->ctl, CTL_TIMED_OUT,
                     "the nodes did not form a ring within %d s",
@@ -423,7 +414,7 @@ wait_for_the_end(struct demo *demo)
             struct ctl ctl = connection_to(demo);
 
             if (ctl.is_autoscale) demo_traffic_step(&traffic, &ctl);
-            pause_ms(100);
+            clock_rest(100 * 1000);
         } else if (!demo->ctl->is_json) {
             printf("127.0.0.1:%u has ended\n", demo->nodes[ended - 1].port);
             (void)fflush(stdout);

@@ -1,32 +1,24 @@
 #include "ctl/wait.h"
 
+#include "system/os/process/clock.h"
+
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { POLL_MS = 200, QUIET_MS = 2000, REPEAT_MS = 10000 };
 
-static int64_t
-read_clock_ms(clockid_t clock)
-{
-    struct timespec now;
-
-    (void)clock_gettime(clock, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t
 wait_now_ms(void)
 {
-    return read_clock_ms(CLOCK_MONOTONIC);
+    return clock_mono_ms();
 }
 
 int64_t
 wait_wall_ms(void)
 {
-    return read_clock_ms(CLOCK_REALTIME);
+    return (int64_t)(clock_wall_us() / 1000);
 }
 
 int64_t
@@ -38,10 +30,8 @@ wait_deadline_ms(const struct ctl *ctl)
 bool
 wait_pause(int64_t deadline_ms)
 {
-    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
-
     if (wait_now_ms() >= deadline_ms) return false;
-    (void)nanosleep(&pause, NULL);
+    clock_rest(POLL_MS * 1000);
     return true;
 }
 

@@ -72,7 +72,6 @@ folder_read(const struct folder *folder, const char *name, struct buf *out)
 {
     char why[SMALL_FILE_WHY];
 
-    errno = EFBIG;
     return small_file_load(folder->fd, name, FILE_BYTES_MAX, out, why) ==
            ERR_OK;
 }
@@ -123,10 +122,9 @@ folder_stage_with_old(struct folder *folder, const char *name,
 int
 folder_stage_as(struct folder *folder, const char *name, const char *present)
 {
-    char temporary[PATH_MAX], piece[4096];
+    char temporary[PATH_MAX];
     int fd = openat(folder->fd, present, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     struct buf text = {0};
-    ssize_t size;
     int code;
 
     if (fd < 0 && errno == ELOOP) {
@@ -137,10 +135,9 @@ folder_stage_as(struct folder *folder, const char *name, const char *present)
         return CTL_OK;
     }
     if (fd < 0) return fail(folder, "read", present);
-    while ((size = read(fd, piece, sizeof(piece))) > 0)
-        buf_must_add(&text, piece, (size_t)size);
-    code = size == 0 ? folder_stage(folder, name, buf_bytes(&text))
-                     : fail(folder, "read", present);
+    code = small_file_read(fd, FILE_BYTES_MAX, &text) == ERR_OK
+               ? folder_stage(folder, name, buf_bytes(&text))
+               : fail(folder, "read", present);
     (void)close(fd);
     buf_deinit(&text);
     return code;

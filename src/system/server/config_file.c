@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "system/os/disk/new_file.h"
+#include "system/os/disk/small_file.h"
 #include "system/server/ring_loader.h"
 
 #include <errno.h>
@@ -14,42 +15,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { READ_BYTES = 64 * 1024 };
-
-static int
-read_all(int fd, struct buf *text)
-{
-    for (;;) {
-        ssize_t got;
-
-        if (text->used > CONFIG_FILE_BYTES_MAX) {
-            errno = EFBIG;
-            return ERR_LIMIT;
-        }
-        if (buf_reserve(text, READ_BYTES) != ERR_OK) {
-            errno = ENOMEM;
-            return ERR_MEMORY;
-        }
-        got = read(fd, text->data + text->used, READ_BYTES);
-        if (got == 0) return ERR_OK;
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return ERR_SYSTEM;
-        text->used += (size_t)got;
-    }
-}
-
+/* A failure sets errno. */
 static int
 read_file(const char *path, struct buf *text)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int err, saved_errno;
+    char why[SMALL_FILE_WHY];
+    int err = small_file_load(AT_FDCWD, path, CONFIG_FILE_BYTES_MAX, text, why);
 
-    if (fd < 0) return ERR_SYSTEM;
-    err = read_all(fd, text);
-    saved_errno = errno;
-    (void)close(fd);
-    errno = saved_errno;
-    return err;
+    return err == ERR_UNKNOWN ? ERR_SYSTEM : err;
 }
 
 static settings_include include_files;
@@ -99,7 +72,8 @@ load(struct settings *settings, const char *path, uint32_t depth,
         buf_must_printf(problems, "%s: not a regular file\n", name);
         return 1;
     }
-    err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);
+    err = is_stdin ? small_file_read(STDIN_FILENO, CONFIG_FILE_BYTES_MAX, &text)
+                   : read_file(path, &text);
     if (err == ERR_OK && depth == SETTINGS_RING_FILE) {
         struct authority *authority =
             ring_loader_load(settings, name, buf_bytes(&text), problems);

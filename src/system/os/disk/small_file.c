@@ -61,30 +61,46 @@ small_file_overwrite(int dir_fd, const char *name, struct bytes bytes,
 }
 
 int
+small_file_read(int fd, size_t most, struct buf *out)
+{
+    char piece[4096];
+
+    for (size_t all = 0; all <= most;) {
+        ssize_t got = read(fd, piece, sizeof(piece));
+
+        if (got == 0) return ERR_OK;
+        if (got < 0 && errno == EINTR) continue;
+        if (got < 0) return ERR_SYSTEM;
+        buf_must_add(out, piece, (size_t)got);
+        all += (size_t)got;
+    }
+    errno = EFBIG;
+    return ERR_LIMIT;
+}
+
+int
 small_file_load(int dir_fd, const char *name, size_t most, struct buf *out,
                 char why[SMALL_FILE_WHY])
 {
-    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
-    size_t all = 0;
-    char piece[4096];
-    int err = ERR_OK;
+    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC), err;
 
     if (fd < 0 && errno == ENOENT) return ERR_UNKNOWN;
     if (fd < 0) return fail(why, name, "open");
-    for (;;) {
-        ssize_t got = read(fd, piece, sizeof(piece));
-
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) err = fail(why, name, "read");
-        if (got <= 0) break;
-        all += (size_t)got;
-        if (all > most) {
-            (void)snprintf(why, SMALL_FILE_WHY, "%s is too long", name);
-            err = ERR_LIMIT;
-            break;
-        }
-        buf_must_add(out, piece, (size_t)got);
-    }
+    err = small_file_read(fd, most, out);
+    if (err == ERR_SYSTEM) (void)fail(why, name, "read");
+    if (err == ERR_LIMIT)
+        (void)snprintf(why, SMALL_FILE_WHY, "%s is too long", name);
     (void)close(fd);
     return err;
+}
+
+bool
+small_file_peek(const char *path, char *out, size_t room)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = fd >= 0 ? read(fd, out, room - 1) : -1;
+
+    if (fd >= 0) (void)close(fd);
+    out[size > 0 ? size : 0] = '\0';
+    return size >= 0;
 }

@@ -23,5 +23,9 @@ WARN_UNUSED int small_file_overwrite(int dir_fd, const char *name,
  * ERR_LIMIT: it has more than `most` bytes; ERR_SYSTEM: `why` and errno. */
 WARN_UNUSED int small_file_load(int dir_fd, const char *name, size_t most,
                                 struct buf *out, char why[SMALL_FILE_WHY]);
+/* The same for an open file, from its offset on. Every failure sets errno. */
+WARN_UNUSED int small_file_read(int fd, size_t most, struct buf *out);
+/* Read the beginning of a file as text, in one call, as /proc needs it. */
+bool small_file_peek(const char *path, char *out, size_t room);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "system/os/disk/log_file.h"
+#include "system/os/disk/small_file.h"
 #include "system/os/process/cgroup.h"
 
 #include <errno.h>
@@ -24,21 +25,6 @@
 #include <unistd.h>
 
 enum { FILE_ROOM = 4096 };
-
-/* The beginning of a small file as text; false if there is none. */
-static bool
-read_small(const char *path, char out[FILE_ROOM])
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size;
-
-    if (fd < 0) return false;
-    size = read(fd, out, FILE_ROOM - 1);
-    (void)close(fd);
-    if (size < 0) return false;
-    out[size] = '\0';
-    return true;
-}
 
 static int
 write_small(const char *path, const char *text)
@@ -122,8 +108,8 @@ commit_limit(void)
     const char *line;
     uint64_t kib;
 
-    if (!read_small("/proc/sys/vm/overcommit_memory", text) || text[0] != '2' ||
-        !read_small("/proc/meminfo", text))
+    if (!small_file_peek("/proc/sys/vm/overcommit_memory", text, FILE_ROOM) ||
+        text[0] != '2' || !small_file_peek("/proc/meminfo", text, FILE_ROOM))
         return UINT64_MAX;
     line = strstr(text, field);
     kib = line != NULL ? strtoull(line + strlen(field), NULL, 10) : 0;
@@ -194,7 +180,8 @@ process_boot_id(void)
     char text[FILE_ROOM];
     uint64_t hash = 0;
 
-    if (!read_small("/proc/sys/kernel/random/boot_id", text)) return 0;
+    if (!small_file_peek("/proc/sys/kernel/random/boot_id", text, FILE_ROOM))
+        return 0;
     for (const char *at = text; *at != '\0'; at++)
         hash = hash_mix(hash, (uint8_t)*at) | 1;
     return hash;
@@ -243,7 +230,8 @@ process_oom_score(int64_t score, bool is_relative)
     char text[FILE_ROOM];
 
     if (atomic_load(&oom_base) == NO_SCORE) {
-        bool is_read = read_small("/proc/self/oom_score_adj", text);
+        bool is_read =
+            small_file_peek("/proc/self/oom_score_adj", text, FILE_ROOM);
 
         atomic_store(&oom_base, is_read ? (int32_t)strtol(text, NULL, 10) : 0);
     }

@@ -12,13 +12,13 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "system/os/disk/small_file.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/signals.h"
 #include "system/os/threads/runner.h"
 #include "system/os/threads/thread_plan.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -100,16 +100,11 @@ change(struct balancer *balancer, uint32_t count, const char *reason)
 static bool
 is_runnable(pid_t thread)
 {
-    char path[64], text[64] = "";
-    ssize_t size;
-    int fd;
+    char path[64], text[64];
 
     (void)snprintf(path, sizeof(path), "/proc/self/task/%d/stat", thread);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    size = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    return size > 0 && (strstr(text, ") R ") || strstr(text, ") t "));
+    return small_file_peek(path, text, sizeof(text)) &&
+           (strstr(text, ") R ") || strstr(text, ") t "));
 }
 
 enum verdict { VERDICT_FINE, VERDICT_UNSURE, VERDICT_HOLDS_UP };

@@ -13,11 +13,11 @@
 #include "system/os/threads/runner.h"
 
 #include "base/thread_cache.h"
+#include "system/os/disk/small_file.h"
 #include "system/os/loop/batch.h"
 #include "system/os/process/clock.h"
 #include "system/os/threads/thread_plan.h"
 
-#include <fcntl.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,15 +108,12 @@ ask_for_threads(struct runner *runner)
 static uint64_t
 take_queued_us(struct runner *runner)
 {
-    int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
     uint64_t before_us = runner->queued_us;
-    char text[64] = "";
+    char text[64];
 
-    if (fd < 0) return 0;
-    if (read(fd, text, sizeof(text) - 1) > 0)
+    if (small_file_peek("/proc/thread-self/schedstat", text, sizeof(text)))
         runner->queued_us =
             strtoull(text + strcspn(text, " "), NULL, 10) / 1000;
-    (void)close(fd);
     return runner->queued_us - before_us;
 }
 

@@ -20,7 +20,7 @@ fi
 
 # Without timeouts, a dead host would hold up the others for minutes. But the
 # user's own timeout wins, and a proxy may need long, such as for a login.
-if ! ssh -G "$@" </dev/null 2>/dev/null |
+if ! ssh -G -- "$destination" </dev/null 2>/dev/null |
     grep -Eq '^(connecttimeout [0-9]|proxycommand |proxyjump )'; then
     set -- -o ConnectTimeout=10 "$@"
 fi

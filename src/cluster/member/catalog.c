@@ -613,6 +613,23 @@ catalog_get(struct catalog *catalog, enum catalog_kind kind, struct bytes name)
     return record;
 }
 
+bool
+catalog_is_deleted(struct catalog *catalog, enum catalog_kind kind,
+                   struct bytes name)
+{
+    const struct catalog_record *record;
+    bool is_deleted;
+    size_t place;
+
+    lock_take(&catalog->lock);
+    record = find(catalog, (uint8_t)kind, name, &place);
+    is_deleted = record != NULL ? record->is_deleted
+                                : floor_of(catalog, (uint8_t)kind) > 0 ||
+                                      floor_of(catalog, CATALOG_TRIMMED) > 0;
+    lock_drop(&catalog->lock);
+    return is_deleted;
+}
+
 struct catalog_record **
 catalog_list(struct catalog *catalog, enum catalog_kind kind, size_t *count)
 {

@@ -106,6 +106,10 @@ uint64_t catalog_newest(struct catalog *catalog, enum catalog_kind kind);
 /* Return a live record to release, or NULL. */
 struct catalog_record *catalog_get(struct catalog *catalog,
                                    enum catalog_kind kind, struct bytes name);
+/* Return true if the name has no live record, and a deletion has removed one or
+ * may have: its own, that of the whole kind, or one that has been trimmed. */
+bool catalog_is_deleted(struct catalog *catalog, enum catalog_kind kind,
+                        struct bytes name);
 /* Return the live records of a kind in order of name. Release each one, and
  * free the array. */
 struct catalog_record **catalog_list(struct catalog *catalog,

@@ -1,11 +1,13 @@
 #include "node/services/backup/backup.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "cluster/member/catalog.h"
 #include "cluster/replication/host/access.h"
 #include "cluster/replication/host/pause.h"
+#include "config/derived.h"
 #include "config/policy_name.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
@@ -97,7 +99,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     if (sets != NULL &&
         (placement == NULL || placement->phase == PLACEMENT_STABLE))
         add(sets, slots);
-    reply_map(call->reply, 9);
+    reply_map(call->reply, 10);
     reply_bulk_str(call->reply, "slots");
     reply_bulk(call->reply, bytes_of(slots, sizeof(slots)));
     control_put_int(call->reply, "layout",
@@ -109,6 +111,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
     control_put_int(call->reply, "has_rules", true);
     control_put_int(call->reply, "has_indexes", true);
+    control_put_int(call->reply, "has_settings", true);
     control_put_int(call->reply, "time_ms", (uint64_t)call->env->wall_ms);
 }
 
@@ -435,6 +438,80 @@ run_rules(struct cmd_call *call, struct backup *backup)
     buf_deinit(&line);
 }
 
+/* Return the number of lines. */
+static int64_t
+put_options(struct reply *reply, const struct prefix_rule *rule)
+{
+    struct buf text = {0}, line = {0};
+    int64_t count = 0;
+
+    prefix_rule_print(rule, &text);
+    for (struct bytes rest = buf_bytes(&text); rest.size > 0; count++) {
+        struct bytes option = ascii_take_until(&rest, ' ');
+        struct bytes value = ascii_take_until(&rest, ' ');
+
+        line.used = 0;
+        buf_must_printf(&line, "option %.*s %.*s ", (int)option.size,
+                        option.data, (int)value.size, value.data);
+        buf_must_add(&line, rule->name, rule->size);
+        reply_bulk(reply, buf_bytes(&line));
+    }
+    buf_deinit(&text);
+    buf_deinit(&line);
+    return count;
+}
+
+/* A default is left out, so that it follows the restored ring's size. */
+static void
+run_settings(struct cmd_call *call, struct backup *backup)
+{
+    static const enum setting saved[] = {
+        SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,
+        SETTING_QUORUM_MODE,        SETTING_SCOPE,
+        SETTING_SLOPPY_QUORUM,      SETTING_CONFLICT_POLICY,
+        SETTING_CONDITIONAL_WRITES, SETTING_MULTI_KEY_ISOLATION,
+        SETTING_PIPELINE_ORDER};
+    const struct settings *settings = call->env->shared->settings;
+    const struct prefixes *prefixes = atomic_load(&call->env->shared->prefixes);
+    size_t place = reply_defer(call->reply);
+    struct buf value = {0};
+    int64_t count = 0;
+
+    (void)backup;
+    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++)
+        count += put_options(call->reply, &prefixes->rules[i]);
+    for (size_t i = 0; i < ARRAY_LEN(saved); i++) {
+        if (settings_is_derived(settings, saved[i]) ||
+            settings_is_default(settings, saved[i]))
+            continue;
+        value.used = 0;
+        settings_show(settings, saved[i], &value);
+        reply_bulkf(call->reply, "setting %.*s %s", (int)value.used, value.data,
+                    settings_name(saved[i]));
+        count++;
+    }
+    reply_set_array(call->reply, place, count);
+    buf_deinit(&value);
+}
+
+static void
+run_user(struct cmd_call *call, struct backup *backup)
+{
+    struct catalog *catalog = node_catalog(node_of(call));
+    struct catalog_record *user =
+        catalog_get(catalog, CATALOG_USERS, call->args[2]);
+
+    (void)backup;
+    if (user != NULL) {
+        reply_status(call->reply, "defined");
+        catalog_release(user);
+    } else if (catalog_is_deleted(catalog, CATALOG_USERS, call->args[2])) {
+        reply_status(call->reply, "deleted");
+    } else {
+        reply_status(call->reply, "absent");
+    }
+}
+
 /* While search is off, the ring keeps its definitions, and so does a backup. */
 static void
 run_indexes(struct cmd_call *call, struct backup *backup)
@@ -470,11 +547,12 @@ static const struct subcommand {
     uint32_t arg_count;
     void (*run)(struct cmd_call *call, struct backup *backup);
 } subcommands[] = {
-    {"begin", 2, run_begin},   {"drain", 2, run_drain},
-    {"pause", 2, run_pause},   {"cut", 2, run_cut},
-    {"resume", 2, run_resume}, {"files", 2, run_files},
-    {"read", 4, run_read},     {"users", 2, run_users},
-    {"rules", 2, run_rules},   {"indexes", 2, run_indexes},
+    {"begin", 2, run_begin},       {"drain", 2, run_drain},
+    {"pause", 2, run_pause},       {"cut", 2, run_cut},
+    {"resume", 2, run_resume},     {"files", 2, run_files},
+    {"read", 4, run_read},         {"users", 2, run_users},
+    {"rules", 2, run_rules},       {"indexes", 2, run_indexes},
+    {"settings", 2, run_settings}, {"user", 3, run_user},
     {"end", 2, run_end},
 };
 
@@ -532,10 +610,11 @@ backup_command(struct cmd_call *call)
         return;
     } else if (found->run == run_begin && !claim(call)) {
         reply_error(call->reply, BACKUP_BUSY);
-    } else if (!backup_is_owner(worker, session_of_call(call))) {
+    } else if (found->run != run_user &&
+               !backup_is_owner(worker, session_of_call(call))) {
         reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
     } else {
-        look_at_links(worker_node(worker));
+        if (found->run != run_user) look_at_links(worker_node(worker));
         found->run(call, state_of(worker_node(worker)));
     }
 }

@@ -12,7 +12,9 @@
  *     USERS           name and rules of each user that has been defined
  *     RULES           the eviction rules, as lines for ctl/backup/backup.h
  *     INDEXES         the search indexes, likewise
+ *     SETTINGS        other prefix options, and consistency settings, likewise
  *     END             remove the snapshot
+ *     USER name       `defined`, `deleted` or `absent`; needs no BEGIN
  *
  * The first five reply with a map. Its `slots` is a bitmap of the slots that
  * the node leads (BEGIN, DRAIN), or that are quiet. `layout` must be equal on

@@ -29,7 +29,7 @@ const struct cmd_spec cmd_kula_control_table[] = {
     {.name = "kula.backup", CONTROL, .flags = FLAGS,
      .args_min = 2, .args_max = 4,
      .summary = "Runs one step of kula-ctl backup on this node.",
-     .syntax = "subcommand [segment offset]"},
+     .syntax = "subcommand [segment offset | user]"},
     {.name = "kula.colocate", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = 3,
      .summary = "Lists, adds or deletes co-location rules.",

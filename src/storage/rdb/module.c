@@ -49,30 +49,45 @@ id_of(enum value_type type, uint32_t version)
 
 /* ---- reading ---- */
 
-void
-module_skip_fields(struct decoder *decoder)
+/* Return false if only numbers came, and those behind the first were 0. */
+static bool
+skip_fields(struct decoder *decoder)
 {
     struct rdb_input *input = decoder->input;
+    bool has_content = false;
     uint64_t tag;
 
-    while ((tag = rdb_input_length(input)) != FIELD_END) {
+    for (uint64_t i = 0; (tag = rdb_input_length(input)) != FIELD_END; i++) {
         if (tag == FIELD_SIGNED || tag == FIELD_UNSIGNED) {
-            (void)rdb_input_length(input);
-        } else if (tag == FIELD_FLOAT || tag == FIELD_DOUBLE) {
+            has_content |= rdb_input_length(input) != 0 && i > 0;
+            continue;
+        }
+        has_content = true;
+        if (tag == FIELD_FLOAT || tag == FIELD_DOUBLE) {
             (void)rdb_input_little(input, tag == FIELD_FLOAT ? 4 : 8);
         } else if (rdb_input_require(input, tag == FIELD_STRING,
                                      "module data")) {
             (void)rdb_input_string(input, &decoder->name_room);
         }
     }
+    return has_content;
 }
 
+void
+module_skip_fields(struct decoder *decoder)
+{
+    (void)skip_fields(decoder);
+}
+
+/* Without a key, the first field only says when the data was written. Modules
+ * that have nothing to save write a count of 0 behind it. */
 static void
 skip(struct decoder *decoder, const struct rdb_key *key, const char *reason)
 {
-    module_skip_fields(decoder);
-    (void)decoder_emit(decoder, &(struct rdb_item){.kind = RDB_SKIPPED,
-                                                   .skipped = {key, reason}});
+    if (skip_fields(decoder) || key != NULL)
+        (void)decoder_emit(
+            decoder,
+            &(struct rdb_item){.kind = RDB_SKIPPED, .skipped = {key, reason}});
 }
 
 static void

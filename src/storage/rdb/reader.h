@@ -18,6 +18,11 @@ bool rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context);
 bool rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit,
                          void *context);
 
+/* For a message about lost indexes. */
+#define RDB_INDEX_MARKS                                                        \
+    "Redis OM creates an index again only after you delete its key "           \
+    "NAME:index:hash"
+
 /* Return true for the search indexes of Redis, Valkey or a backup of Kula. */
 bool rdb_item_has_indexes(const struct rdb_item *item);
 

@@ -20,9 +20,10 @@ struct stream_reader {
     struct decoder *decoder;
     struct rdb_input *input;
     uint32_t type;
-    struct word_list names, fields; /* of the node; of the entry */
-    struct stream_id last_id;       /* of the entries so far */
+    struct word_list names, fields;     /* of the node; of the entry */
+    struct stream_id first_id, last_id; /* of the entries so far */
     uint64_t length;
+    struct stream_id top_id; /* the last that the stream has issued */
     struct buf pending; /* struct stream_pending; `consumer` is 1 once owned */
 };
 
@@ -89,7 +90,7 @@ read_entry(struct stream_reader *reader, struct compact *node,
                            "order of stream entries"))
         return;
     reader->last_id = item.entry.id;
-    reader->length++;
+    if (reader->length++ == 0) reader->first_id = item.entry.id;
     item.entry.fields =
         (struct stream_words){reader->fields.texts, reader->fields.count};
     (void)decoder_emit(reader->decoder, &item);
@@ -139,7 +140,7 @@ read_metadata(struct stream_reader *reader)
 
     (void)rdb_input_require(input, rdb_input_length(input) == reader->length,
                             "stream length");
-    stream->last_id = read_id(input);
+    reader->top_id = stream->last_id = read_id(input);
     if (reader->type >= RDB_TYPE_STREAM_2) {
         (void)read_id(input); /* of the first entry */
         stream->max_deleted_id = read_id(input);
@@ -264,6 +265,17 @@ read_released(struct stream_reader *reader)
     return count;
 }
 
+/* Before Redis 7.0, a stream had no counts. Redis then counts its present
+ * entries, which tells a group's position only at the ends. */
+static uint64_t
+derive_entries_read(const struct stream_reader *reader, struct stream_id id)
+{
+    if (reader->length == 0 || stream_id_equal(id, reader->top_id))
+        return reader->length;
+    if (stream_id_less(id, reader->first_id)) return 0;
+    return stream_id_equal(id, reader->first_id) ? 1 : UINT64_MAX;
+}
+
 static void
 read_group(struct stream_reader *reader)
 {
@@ -273,8 +285,9 @@ read_group(struct stream_reader *reader)
 
     item.group.name = rdb_input_string(input, &reader->decoder->name_room);
     item.group.last_id = read_id(input);
-    read = reader->type >= RDB_TYPE_STREAM_2 ? rdb_input_length(input)
-                                             : UINT64_MAX;
+    read = reader->type >= RDB_TYPE_STREAM_2
+               ? rdb_input_length(input)
+               : derive_entries_read(reader, item.group.last_id);
     item.group.entries_read =
         read <= INT64_MAX ? (int64_t)read : STREAM_COUNT_UNKNOWN;
     (void)decoder_emit(reader->decoder, &item);

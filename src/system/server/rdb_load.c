@@ -562,8 +562,8 @@ load_item(void *context, const struct rdb_item *item)
     } else if (rdb_item_has_indexes(item)) {
         if (!loading->has_lost_indexes)
             log_line(LOG_LEVEL_WARNING,
-                     "Skipped the file's search indexes, if it has any; create "
-                     "them again with FT.CREATE");
+                     "Skipped the file's search indexes; create "
+                     "them again with FT.CREATE. " RDB_INDEX_MARKS);
         loading->has_lost_indexes = true;
     } else if (item->kind == RDB_SKIPPED) {
         if (item->skipped.key != NULL)

@@ -74,10 +74,10 @@ struct ctl {
     bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
     bool is_source; /* the server of a verb's URL, not a node */
     bool is_following, is_for_valkey, copies_settings, prunes;
-    bool keeps_users;       /* restore: add only those that the ring lacks */
-    bool is_relayed;        /* backup: see relay.h */
-    bool is_functions_only; /* of a relayed backup */
-    enum ctl_method method; /* import */
+    bool keeps_users, replaces_users; /* restore; the first is the default */
+    bool is_relayed;                  /* backup: see relay.h */
+    bool is_functions_only;           /* of a relayed backup */
+    enum ctl_method method;           /* import, export */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
     const char **names;     /* owned; init: each --name */
     uint32_t name_count;

@@ -358,6 +358,7 @@ static const struct row {
     {"--follow", FLAG(is_following)},
     {"--prune", FLAG(prunes)},
     {"--keep-users", FLAG(keeps_users)},
+    {"--replace-users", FLAG(replaces_users)},
     {"--settings", FLAG(copies_settings)},
     {"--method", OPTION_METHOD, VALUE, 0},
     {"--valkey", FLAG(is_for_valkey)},

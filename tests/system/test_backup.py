@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -159,20 +160,94 @@ def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
     fail(target, 8, "not empty", "restore", backup)
 
 
-@pytest.mark.parametrize("options, password",
-                         [((), "old"), (("--keep-users",), "new")])
-def test_restore_can_keep_a_rotated_password(start_node, tmp_path, options,
-                                             password):
-    node = start_node()
-    for user in "app", "deleted":
+def test_a_restore_leaves_access_revoked(start_node, tmp_path):
+    node, backup = start_node(), tmp_path / "backup"
+    for user in "app", "deleted", "same":
         node.call("ACL", "SETUSER", user, "on", ">old", "+ping")
-    succeed(node, "backup", tmp_path / "backup")
+    succeed(node, "backup", backup)
     node.call("ACL", "SETUSER", "app", "resetpass", ">new")
     node.call("ACL", "DELUSER", "deleted")
-    succeed(node, "restore", tmp_path / "backup", *options)
-    assert node.client(username="deleted", password="old").ping()
-    assert node.client(username="app", password=password).ping()
-    assert node.call("ACL", "LIST")[0].count("#") == 1  # that of app
+    users = node.call("ACL", "LIST")
+    for options in (), ("--keep-users",):
+        result = node.ctl("restore", backup, *options)
+        assert result.returncode == 0 and node.call("ACL", "LIST") == users
+        assert re.findall(r"restore user (\w+)", result.stderr) == [
+            "app", "deleted"]
+    succeed(node, "restore", backup, "--replace-users")
+    for user in "app", "deleted":
+        assert node.client(username=user, password="old").ping()
+
+
+@pytest.mark.ci
+def test_users_that_a_ring_may_have_deleted(start_node, tmp_path):
+    file, backup = tmp_path / "users", tmp_path / "backup"
+    file.write_text("user gone on >old +ping\n")
+    node = start_node("--aclfile", file)
+    succeed(node, "backup", backup)
+    file.write_text("user other on >new +ping\n")
+    node.call("ACL", "LOAD")
+    assert succeed(node, "restore", backup)["users_not_restored"] == 1
+    mute = start_node("--rename-command", "KULA.BACKUP", "")
+    fail(mute, 1, "without 1 of its users", "restore", backup)
+    for each in node, mute:
+        assert "gone" not in each.call("ACL", "USERS")
+
+
+@pytest.mark.ci
+def test_only_an_open_default_user_is_replaced(start_node, tmp_path):
+    source, fresh, locked = start_node(), start_node(), start_node()
+    backup = tmp_path / "backup"
+    source.call("ACL", "SETUSER", "default", ">old")
+    locked.call("CONFIG", "SET", "requirepass", "new")
+    succeed(source, "backup", backup, "-a", "old")
+    succeed(fresh, "restore", backup)
+    succeed(locked, "restore", backup, "-a", "new")
+    for node, password in (fresh, "old"), (locked, "new"):
+        assert [word for word in ("old", "new")
+                if node.ctl("ready", "-a", word).returncode == 0] == [password]
+
+
+def prefix_rules(node):
+    return {name: {option: value for option, value in pairs(rule).items()
+                   if value}
+            for name, rule in pairs(node.call("KULA.PREFIX", "LIST")).items()}
+
+
+@pytest.mark.ci
+def test_consistency_is_restored(start_node, start_ring, tmp_path):
+    source, ring = start_node(), start_ring(3)
+    settings = {"quorum-mode": "strict", "write-quorum": "3",
+                "conditional-writes": "safe"}
+    for rule in ("account: w 3 mode strict scope each", "account:log: r 2",
+                 "cart: conflict siblings", "cache: mode sloppy"):
+        source.call("KULA.PREFIX", "SET", *rule.split())
+    for setting in settings.items():
+        source.call("CONFIG", "SET", *setting)
+    succeed(source, "backup", tmp_path / "backup")
+    result = ring[0].ctl("restore", tmp_path / "backup")
+    assert (result.returncode, result.stderr) == (0, "")
+    for node in ring:
+        assert prefix_rules(node) == prefix_rules(source)
+        assert pairs(node.call("CONFIG", "GET", *settings)) == settings
+
+
+def test_rules_that_weaken_or_do_not_fit_are_named(start_node, tmp_path):
+    source, target, backup = start_node(), start_node(), tmp_path / "backup"
+    source.call(*"KULA.PREFIX SET a: n 1 r 1 mode sloppy scope each".split())
+    source.call("CONFIG", "SET", "sloppy-quorum", 1)
+    target.call("KULA.PREFIX", "SET", "a", "mode", "strict")
+    succeed(source, "backup", backup)
+    result = target.ctl("restore", backup)
+    assert result.returncode == 0
+    assert re.findall(r"(\S+ \S+): it would weaken", result.stderr) == [
+        "n 1", "r 1", "mode sloppy", "sloppy-quorum 1"]
+    rules = {"a": {"mode": "strict"}, "a:": {"mode": "strict", "scope": "each"}}
+    assert prefix_rules(target) == rules
+    assert target.call("CONFIG", "GET", "sloppy-quorum")[1] == "0"
+    source.call("KULA.PREFIX", "SET", "b:", "w", 5)
+    succeed(source, "backup", backup)
+    fail(target, 1, "w 5: the ring has fewer copies", "restore", backup)
+    assert prefix_rules(target) == rules
 
 
 @pytest.mark.ci
@@ -228,7 +303,7 @@ def test_a_refused_eviction_rule_is_reported(start_node, tmp_path):
     target.call("KULA.PREFIX", "SET", "q:", "R", 1)
     source.call("SET", "key", "value")
     succeed(source, "backup", tmp_path / "backup")
-    fail(target, 1, "without 1 of its eviction", "restore", tmp_path / "backup")
+    fail(target, 1, "without 1 of its rules", "restore", tmp_path / "backup")
     assert target.call("GET", "key") == "value"
     assert "noeviction" in target.call("KULA.PREFIX", "GET", "q:")
 
@@ -237,7 +312,7 @@ def test_a_backup_keeps_compression_rules(start_node, tmp_path):
     source, target = start_node(), start_node()
     for prefix in "bits:", "\0 a", "strict:", "own:":
         source.call("KULA.PREFIX", "SET", prefix, "COMPRESSION", "no")
-    for prefix in "bits:old:", "other:":
+    for prefix in "bits:old:", "other:":  # weaker, so it is not restored
         source.call("KULA.PREFIX", "SET", prefix, "R", 1)
     target.call("KULA.PREFIX", "SET", "strict:", "MODE", "strict",
                 "maxmemory-policy", "noeviction")

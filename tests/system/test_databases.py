@@ -75,10 +75,11 @@ def test_export_omits_no_database(make_ring, tmp_path):
     ring[0].options += MANY
     ring.start()[0].client(db=20).set("key", "value")
     url = f"redis://{ring[0].host}:{ring[0].port}"
-    for words in ("export", tmp_path / "a"), ("export", url), ("compare", url):
+    for words in (("export", tmp_path / "a", "--method", "scan"),
+                  ("export", url), ("compare", url)):
         result = ring[1].ctl(*words)
         assert result.returncode and "keys in database 20" in result.stderr
-    succeed(ring[0], "export", tmp_path / "a")
+    assert succeed(ring[1], "export", tmp_path / "a")["keys"] == 1
 
 
 @pytest.mark.full

@@ -535,17 +535,36 @@ def test_scan_cut_over_ignores_expiry(follow, start_redis, start_node, kind):
 
 
 @pytest.mark.parametrize("method", ["psync", "scan"])
-def test_cut_over_warns_of_a_lost_primary(follow, start_redis, start_node,
-                                          method):
+def test_cut_over_fails_without_the_primary(follow, start_redis, start_node,
+                                            method):
     primary, node = start_redis("--repl-diskless-sync", "no"), start_node()
     primary.call("SET", "key", 1)
     source = start_replica(start_redis, primary)
     source.call("CONFIG", "SET", "repl-diskless-sync", "no")
-    follower = follow(node, source, "--method", method)
+    follower = follow(node, source, "--method", method, "--wait=2")
     primary.close()
     wait_for(lambda: b"link_status:down" in source.call("INFO", "replication"))
-    assert follower.cut_over()["source_link_down"]
+    assert follower.cut_over(1)["source_link_down"]
     assert "link to its primary is down" in follower.log_path.read_text()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("method", ["psync", "scan"])
+def test_cut_over_waits_for_the_primary(follow, start_redis, start_node,
+                                        method):
+    primary, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    source = start_replica(start_redis, primary)
+    source.call("CONFIG", "SET", "repl-diskless-sync", "no")
+    follower = follow(node, source, "--method", method)
+    source.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "replica")
+    primary.call("SET", "late", 1)
+    wait_for(lambda: b"link_status:down" in source.call("INFO", "replication"))
+    follower.process.send_signal(signal.SIGINT)
+    follower.wait_for("the cut-over waits")
+    source.call("CONFIG", "SET", "masterauth", "")
+    follower.result(0)
+    assert node.call("GET", "late") == "1"
 
 
 @pytest.mark.ci

@@ -1,17 +1,20 @@
 """kula-ctl import, export and compare, DUMP and RESTORE, and dump.rdb."""
 
+import itertools
 import json
 import os
 import shutil
 import struct
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import pytest
 import redis
 
-from harness import CTL, TIMEOUT, run, wait_for
-from redis_peer import FAR_MS, FIXTURES, PEERS, connect, contents, fill
+from harness import CTL, TIMEOUT, pairs, run, wait_for
+from redis_peer import FAR_MS, FIXTURES, LIBRARY, PEERS, connect, contents, fill
 
 # Whether each has hash field expiry and function libraries.
 FILES = {"redis-6.2.6.rdb": (False, False), "redis-7.0.15.rdb": (False, True),
@@ -290,13 +293,106 @@ def test_export_under_writes(start_node, start_redis):
     writer.start()
     try:
         target = start_redis(start=False)
-        report(node, "export", target.file)
+        report(node, "export", target.file, "--method", "scan")
     finally:
         is_done.set()
         writer.join()
     queue = list(map(int, target.start().call("LRANGE", "queue", 0, -1)))
     assert queue == [(queue[0] + n) % count for n in range(count)]
     assert all(target.call("SMISMEMBER", "set", *range(count)))
+
+
+@contextmanager
+def moving_jobs(server, count=200):
+    """Each job is always in exactly one of two lists. Yield their names."""
+    client, is_done = connect(server), threading.Event()
+    lists = [(f"waiting:{n}", f"active:{n}") for n in range(count)]
+    client.mset({f"other:{n}": n for n in range(5000)})
+    for waiting, _ in lists:
+        client.rpush(waiting, "job")
+
+    def move():
+        for step in itertools.cycle((1, -1)):
+            pipe = client.pipeline(transaction=False)
+            for names in lists:
+                pipe.lmove(*names[::step])
+            pipe.execute()
+            if is_done.is_set():
+                return
+
+    with ThreadPoolExecutor() as pool:
+        worker = pool.submit(move)
+        try:
+            yield lists
+        finally:
+            is_done.set()
+        worker.result()
+
+
+@pytest.mark.parametrize("kind", [
+    "file", pytest.param("url", marks=pytest.mark.ci)])
+def test_an_export_is_of_one_moment(start_node, start_redis, kind):
+    node, target = start_node(), start_redis(start=kind == "url")
+    with moving_jobs(node) as lists:
+        report(node, "export", getattr(target, kind))
+    if kind == "file":
+        target.start()
+    assert {target.call("EXISTS", *names) for names in lists} == {1}
+    assert not node.info("ring")["last_backup_time"]
+
+
+@pytest.mark.ci
+def test_an_export_needs_a_backups_rights_or_a_scan(start_node, tmp_path):
+    node, file = start_node(), tmp_path / "file"
+    node.call("SET", "key", 1)
+    node.call("ACL", "SETUSER", "app", "on", ">hidden", "~*", "+@all", "-acl")
+    node.call("ACL", "SETUSER", "saver", "on", ">hidden", "%R~*", "+acl|list",
+              "+kula.backup", "+kula.status", "+function|list")
+    export = "export", file, "-a", "hidden", "--user"
+    assert "--method scan" in report(node, *export, "app", code=4)["error"]
+    assert report(node, *export, "app", "--method", "scan")["keys"] == 1
+    assert report(node, *export, "saver")["keys"] == 1
+    assert b"saver" not in file.read_bytes()
+
+
+@pytest.mark.ci
+def test_a_scan_under_writes_fails_unless_asked_for(start_node, start_redis):
+    node, source = start_node(), start_redis("--rename-command", "PSYNC", "")
+    with moving_jobs(source):
+        result = node.ctl("import", source.url)
+        assert result.returncode == 1 and "use --follow" in result.stderr
+        report(node, "import", source.url, "--yes", "--method", "scan")
+    report(node, "import", source.url, "--yes")
+
+
+@pytest.mark.ci
+def test_an_import_with_evictions_fails(start_node, start_redis):
+    source = start_redis()
+    node = start_node("--maxmemory", "32mb", "--maxmemory-policy",
+                      "allkeys-lru")
+    for number in range(400):
+        source.call("SET", number, os.urandom(100_000))
+    assert report(node, "import", source.save(), code=1)["evictions"] > 0
+
+
+def test_an_aof_base_with_later_writes_fails(start_node, tmp_path):
+    node, later = start_node(), tmp_path / "appendonly.aof.1.incr.aof"
+    base = shutil.copy(FILE, tmp_path / "appendonly.aof.1.base.rdb")
+    later.touch()
+    report(node, "import", base, "--dry-run")
+    later.write_text("*1\r\n$8\r\nFLUSHALL\r\n")
+    result = node.ctl("import", base, "--dry-run")
+    assert result.returncode == 1 and later.name in result.stderr
+
+
+@pytest.mark.ci
+def test_hidden_libraries_fail_a_copy(start_node, start_redis, tmp_path):
+    node = start_node("--rename-command", "FUNCTION", "OTHER")
+    for code in 0, 1:
+        for words in (("export", tmp_path / "file"), ("backup", tmp_path / "b"),
+                      ("export", start_redis().url)):
+            report(node, *words, code=code)
+        node.call("OTHER", "LOAD", "REPLACE", LIBRARY)
 
 
 @pytest.mark.ci
@@ -335,6 +431,27 @@ def payload(body, version=10):
         for _ in range(8):
             crc = crc >> 1 ^ (0x95ac9329ac4bc9b5 if crc & 1 else 0)
     return data + struct.pack("<Q", crc)
+
+
+def test_groups_of_redis_6_get_their_counts(start_node, start_redis):
+    """Redis derives them when it loads such a stream."""
+    def group(name, last_ms):
+        return bytes([1, ord(name), last_ms, 0, 0, 0])
+
+    words = (3, 0, 1, "f", 0,
+             *(word for n in range(3) for word in (2, n, 0, n, 4)))
+    listpack = b"".join(b"\x81f\2" if word == "f" else bytes([word, 1])
+                        for word in words)
+    listpack = struct.pack("<IH", len(listpack) + 7, len(words)) + listpack
+    stream = payload(
+        b"\x0f\1\x10" + struct.pack(">QQ", 5, 0) + bytes([len(listpack) + 1]) +
+        listpack + b"\xff\3\7\0\4" + b"".join(map(group, "abcd", (0, 5, 6, 7))),
+        version=9)
+    for server in start_redis(), start_node():
+        call = connect(server).execute_command
+        call("RESTORE", "s", 0, stream)
+        assert [pairs(row)[b"entries-read"]
+                for row in call("XINFO", "GROUPS", "s")] == [0, 1, None, 3]
 
 
 @pytest.mark.sanitize

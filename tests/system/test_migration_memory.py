@@ -34,7 +34,8 @@ def test_memory_stays_flat(start_redis, start_ring, tmp_path, count, most):
             source.call("DEBUG", "POPULATE", 10 ** 6, first // 10 ** 6)
         ctl = CTL, "-p", node.port
         peaks.append((peak_memory_kib(*ctl, "import", source.save()),
-                      peak_memory_kib(*ctl, "export", tmp_path / "out.rdb")))
+                      peak_memory_kib(*ctl, "export", tmp_path / "out.rdb",
+                                      "--method", "scan")))
         print(f"{keys} keys: import and export peak at {peaks[-1]} KiB")
         assert node.call("DBSIZE") == keys
         for node in ring:

@@ -196,7 +196,7 @@ def test_stream_state_survives_the_log_and_export(start_node, tmp_path):
     check_stream_state([connect(node.restart())])
     for name, options in ("new", ()), ("old", ("--target", "redis-7.0")):
         file, copy = tmp_path / name, start_node()
-        assert node.ctl("export", *options, file).returncode == 0
+        assert node.ctl("export", *options, file).returncode == (name == "old")
         assert copy.ctl("import", file).returncode == 0
         if name == "new":
             check_stream_state([connect(copy)])

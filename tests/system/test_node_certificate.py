@@ -227,7 +227,7 @@ def test_status_warns_of_users_and_seeds_that_left_the_file(
     file.ctl("rekey", "shop", "app")
     for node in ring:
         reload(node)
-    result = first.ctl("restore", backup, "--yes")
+    result = first.ctl("restore", backup, "--replace-users")
     assert result.returncode == 0, result.stdout + result.stderr
     wait_for(lambda: "ring file defines them: app." in warnings(third))
     file.ctl("rekey", "shop", "--finish", "--force")

@@ -231,15 +231,17 @@ def test_a_backup_has_the_indexes(start_node, tmp_path):
     other.call("CONFIG", "SET", "search", "yes")
     result = other.ctl("import", tmp_path / "b/backup.rdb", "--yes")
     assert result.stderr.count("left out the file's search indexes") == 1
-    assert result.returncode == 0 and names(other) == []
+    assert result.returncode == 1 and names(other) == []
 
     other.call("FLUSHALL")
     result = other.ctl("restore", tmp_path / "b")
     assert result.returncode == 0 and "index" not in result.stderr
     assert definition(other, "books") == definition(node, "books")
     assert other.call("FT.SEARCH", "a b\n", "*", "NOCONTENT") == [1, "d:1"]
-    assert "search indexes are left out" in node.ctl(
-        "export", tmp_path / "e.rdb").stderr
+    for method in "auto", "scan":
+        result = node.ctl("export", tmp_path / "e.rdb", "--method", method)
+        assert result.returncode == 1
+        assert "search indexes are left out" in result.stderr
 
 
 def test_indexes_of_an_rdb_file_are_reported(start_node, make_node):
@@ -253,9 +255,12 @@ def test_indexes_of_an_rdb_file_are_reported(start_node, make_node):
     file.write_bytes(
         b"REDIS0011" + aux + b"\0\1k\1v" + aux + b"\xff" + bytes(8))
     result = start_node().ctl("import", file)
-    assert "the file's search indexes" in result.stderr
+    assert result.returncode == 1 and "NAME:index:hash" in result.stderr
     assert node.start().call("GET", "k") == "v"
-    assert node.log().count("the file's search indexes") == 1
+    assert node.log().count("NAME:index:hash") == 1
+    file.write_bytes(b"REDIS0011" + aux[:-2] + b"\0\0\xff" + bytes(8))
+    result = node.ctl("import", file, "--yes")  # it has a count of 0
+    assert result.returncode == 0 and "index" not in result.stderr
 
 
 @pytest.mark.ci
@@ -291,6 +296,8 @@ def with_indexes(server, infos):
         if not words[0].startswith(b"FT."):
             return words
         reply = infos[words[1].decode()] if words[1:] else list(infos)
+        if words[0] == b"FT.SYNDUMP":
+            reply = ["car", ["group"]] if words[1] == b"redis" else []
         return [b"EVAL", f"return {as_lua(reply)}".encode(), b"0"]
 
     class Relay(socketserver.StreamRequestHandler):
@@ -356,7 +363,9 @@ def test_indexes_of_redis_and_valkey_are_imported(start_redis, start_node):
     with with_indexes(start_redis(), infos) as port:
         result = node.ctl("import", f"redis://127.0.0.1:{port}",
                           "--method", "scan")
-    assert result.returncode == 1 and "Skipped: 2;" in result.stdout
+    assert result.returncode == 1 and "Skipped: 3;" in result.stdout
+    assert "synonyms of the search index redis" in result.stderr
+    assert result.stderr.count("no aliases or PHONETIC") == 1
     assert result.stderr.count("skipped the search index") == 2
     assert names(node) == ["expected", "redis", "valkey"]
     for name in "redis", "valkey":

@@ -144,12 +144,44 @@ def test_random_list_edits(export, target, start_node, kinds):
     assert calls(target, "restore") < 10
 
 
+def test_events_that_are_turned_off_are_noticed(export, target, start_node):
+    node, events = start_node(), "notify-keyspace-events"
+    follower = export(node)
+    with follower.paused():
+        node.call("CONFIG", "SET", events, "Egx")
+        node.call("SET", "unannounced", 1)
+    wait_for(lambda: target.call("EXISTS", "unannounced"))
+    sync(node, target)
+    follower.cut_over()
+    assert sorted(node.call("CONFIG", "GET", events)[1]) == sorted("Egx")
+
+
+@pytest.mark.ci
+def test_events_stay_set_for_the_whole_ring(export, start_node):
+    node, events = start_node(), "notify-keyspace-events"
+    with export(node).paused():
+        node.call("KULA.CONFIG", "UNSET", events)
+    wait_for(lambda: "ring_value" in pairs(
+        node.call("KULA.CONFIG", "LIST"))[events])
+
+
+@pytest.mark.full
+def test_events_stop_where_config_is_refused(export, target, start_node):
+    node = start_node("--notify-keyspace-events", "EA")
+    node.call("ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all",
+              "-config")
+    export(node, "--user", "app", "-a", "pw")
+    node.call("CONFIG", "SET", "notify-keyspace-events", "")
+    node.call("SET", "unannounced", 1)
+    wait_for(lambda: target.call("EXISTS", "unannounced"))
+
+
 def test_a_rerun_finds_deleted_keys(export, target, start_node):
     node = start_node()
     node.call("MSET", "stays", 1, "goes", 1)
     assert node.ctl("export", target.url).returncode == 0
     node.call("DEL", "goes")
-    result = export(node, "--yes").cut_over()
+    result = export(node, "--yes").cut_over(1)
     assert [row["key"] for row in result["extra_keys"]] == ["goes"]
     refused = node.ctl("export", target.url, "--follow", "--yes", "--prune")
     assert refused.returncode == 8 and "--force" in refused.stderr
@@ -288,7 +320,7 @@ def test_a_target_that_hides_its_other_keys(request, target, start_node):
     login = SimpleNamespace(url=target.url.replace("//", "//app:pw@"))
     start = request.getfixturevalue("follow")
     follower = start(node, login, "--yes", verb="export")
-    follower.cut_over()
+    follower.cut_over(1)
     assert "cannot look for stale keys" in follower.log_path.read_text()
     assert target.call("DBSIZE") == 2
 

@@ -325,17 +325,17 @@ write_keys(struct backup_job *job)
         has_stubs |= cut->nodes[i].has_stubs;
     }
     for (uint32_t i = 0; i < cut->members.count && !has_stubs; i++) {
-        if (cut->nodes[i].slot_count == 0) cut_release(&cut->nodes[i]);
+        if (cut->nodes[i].slot_count == 0) cut_release(cut, &cut->nodes[i]);
     }
     for (uint32_t i = 0; i < cut->members.count; i++) {
         if (cut->nodes[i].slot_count == 0) continue;
         if (!convert(job, &cut->nodes[i])) return false;
-        if (!has_stubs) cut_release(&cut->nodes[i]);
+        if (!has_stubs) cut_release(cut, &cut->nodes[i]);
     }
     if (job->missing > 0 && !find_missing_values(job)) return false;
     /* END also tells a node that its part has succeeded. */
     for (uint32_t i = 0; i < cut->members.count; i++)
-        if (cut_is_open(&cut->nodes[i])) cut_release(&cut->nodes[i]);
+        if (cut_is_open(&cut->nodes[i])) cut_release(cut, &cut->nodes[i]);
     return true;
 }
 
@@ -390,14 +390,17 @@ write_lines(struct backup_job *job, struct cut_node *node,
     return is_ok;
 }
 
-/* Older releases lack these subcommands. */
 static bool
 write_rules_and_indexes(struct backup_job *job, struct cut_node *node)
 {
-    return (!node->has_rules ||
-            write_lines(job, node, "RULES", BACKUP_AUX_RULE)) &&
-           (!node->has_indexes ||
-            write_lines(job, node, "INDEXES", BACKUP_AUX_INDEX));
+    if (!node->has_settings)
+        meter_note("%s has release 1.0, whose backups lack the prefixes' "
+                   "consistency options and the ring's settings",
+                   node->member->address);
+    return write_lines(job, node, "RULES", BACKUP_AUX_RULE) &&
+           (!node->has_settings ||
+            write_lines(job, node, "SETTINGS", BACKUP_AUX_SETTING)) &&
+           write_lines(job, node, "INDEXES", BACKUP_AUX_INDEX);
 }
 
 /* The new file has its own header and function libraries. */
@@ -420,6 +423,7 @@ pass_item(void *context, const struct rdb_item *item)
         } else if (bytes_equal(name, BYTES_LIT(BACKUP_AUX_USER))) {
             job->users++;
         } else if (!bytes_equal(name, BYTES_LIT(BACKUP_AUX_RULE)) &&
+                   !bytes_equal(name, BYTES_LIT(BACKUP_AUX_SETTING)) &&
                    !bytes_equal(name, BYTES_LIT(BACKUP_AUX_INDEX))) {
             return true;
         }
@@ -459,6 +463,9 @@ produce(void *context, rdb_visitor *write, void *writer)
     for (first = job->cut.nodes; first->slot_count == 0;)
         first++;
     job->time_ms = first->time_ms;
+    if (job->cut.is_for_export)
+        return write_lines(job, first, "INDEXES", BACKUP_AUX_INDEX) &&
+               write_keys(job);
     return write_aux(job, BACKUP_AUX_TIME,
                      bytes_of(time, number_format_int(time, job->time_ms))) &&
            write_users(job, first) && write_rules_and_indexes(job, first) &&
@@ -474,7 +481,7 @@ report(const struct backup_job *job, const struct export_source *source,
 
     if (job->cut.ctl->is_json) {
         json_begin(&json, &out, "backup");
-        json_bool(&json, "ok", true);
+        json_bool(&json, "ok", !source->lacks_libraries);
         json_text(&json, "file", path);
         json_int(&json, "bytes", (int64_t)source->bytes);
         tally_json(&source->tally, &json);
@@ -522,15 +529,43 @@ run_relayed(struct backup_job *job, struct export_source *source)
     return code;
 }
 
+static void
+init_job(struct backup_job *job, const struct ctl *ctl, const char *directory)
+{
+    *job = (struct backup_job){
+        .cut = {.ctl = ctl, .failure = &job->failure, .meter = &job->meter},
+        .frames = {.directory = directory,
+                   .failure = &job->failure,
+                   .visitor = {wants_key, write_item, job},
+                   .progress = note_replayed},
+    };
+    meter_init(&job->meter);
+}
+
+bool
+backup_read_keys(const struct ctl *ctl, const char *directory,
+                 rdb_visitor *visit, void *context, struct failure *failure)
+{
+    struct backup_job job;
+    bool is_ok;
+
+    init_job(&job, ctl, directory);
+    job.cut.is_for_export = true;
+    is_ok = produce(&job, visit, context);
+    cut_deinit(&job.cut);
+    buf_deinit(&job.wanted);
+    return is_ok ||
+           failure_set(failure, job.failure.code, "%s%s", job.failure.text,
+                       job.failure.code == CTL_NO_CONNECTION
+                           ? ""
+                           : "; --method scan needs no snapshot, but is "
+                             "not exact under writes");
+}
+
 int
 backup_run(struct ctl *ctl)
 {
-    struct backup_job job = {
-        .cut = {.ctl = ctl, .failure = &job.failure, .meter = &job.meter},
-        .frames = {.failure = &job.failure,
-                   .visitor = {wants_key, write_item, &job},
-                   .progress = note_replayed},
-    };
+    struct backup_job job;
     struct export_source source = {.produce = produce, .context = &job};
     struct buf path = {0};
     bool is_ok;
@@ -538,8 +573,7 @@ backup_run(struct ctl *ctl)
     /* Another product's format would leave out keys. */
     if (ctl->word_count != 1 || ctl->is_for_valkey || ctl->target_version != 0)
         return ctl_usage(ctl);
-    job.frames.directory = ctl->words[0];
-    meter_init(&job.meter);
+    init_job(&job, ctl, ctl->words[0]);
     if (ctl->is_relayed) return run_relayed(&job, &source);
     buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
     is_ok = (mkdir(ctl->words[0], 0700) == 0 || errno == EEXIST ||
@@ -551,6 +585,6 @@ backup_run(struct ctl *ctl)
     if (is_ok) report(&job, &source, path.data);
     buf_deinit(&path);
     buf_deinit(&job.wanted);
-    return is_ok ? CTL_OK
-                 : ctl_fail(ctl, job.failure.code, "%s", job.failure.text);
+    if (!is_ok) return ctl_fail(ctl, job.failure.code, "%s", job.failure.text);
+    return source.lacks_libraries ? CTL_NEGATIVE : CTL_OK;
 }

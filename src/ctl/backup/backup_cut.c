@@ -81,11 +81,8 @@ fail_on(const struct cut *cut, const struct cut_node *node,
 
     if (code == CTL_OK) code = CTL_NO_CONNECTION;
     if (reply != NULL && code != CTL_NO_AUTH) code = CTL_REFUSED;
-    return failure_set(cut->failure, code, "%s: %s%s", node->member->address,
-                       text,
-                       value_is_error(reply, "ERR unknown command")
-                           ? "; upgrade this node, or use export"
-                           : "");
+    return failure_set(cut->failure, code, "%s: %s", node->member->address,
+                       text);
 }
 
 redisReply *
@@ -101,10 +98,12 @@ cut_receive(const struct cut *cut, struct cut_node *node, int type)
 }
 
 void
-cut_release(struct cut_node *node)
+cut_release(const struct cut *cut, struct cut_node *node)
 {
-    cut_send(node, "END");
-    freeReplyObject(receive(node));
+    if (!cut->is_for_export) {
+        cut_send(node, "END");
+        freeReplyObject(receive(node));
+    }
     close_node(node);
 }
 
@@ -174,8 +173,7 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
     node->is_drained = value_bool(reply, "is_drained");
     node->is_in_ring = value_bool(reply, "in_ring");
     node->has_stubs = value_bool(reply, "has_stubs");
-    node->has_rules = value_bool(reply, "has_rules");
-    node->has_indexes = value_bool(reply, "has_indexes");
+    node->has_settings = value_bool(reply, "has_settings");
     return is_same || hinder(cut, "a primary changed, or the pause timed out");
 }
 
@@ -420,7 +418,7 @@ void
 cut_deinit(struct cut *cut)
 {
     for (uint32_t i = 0; cut->nodes != NULL && i < cut->members.count; i++) {
-        if (cut->failure->code == CTL_OK) cut_release(&cut->nodes[i]);
+        if (cut->failure->code == CTL_OK) cut_release(cut, &cut->nodes[i]);
         peer_close(&cut->nodes[i].peer);
         freeReplyObject(cut->nodes[i].files);
     }

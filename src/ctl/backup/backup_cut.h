@@ -30,7 +30,7 @@ struct cut_node {
     uint8_t slots[SLOT_COUNT / 8]; /* that its snapshot supplies */
     uint32_t slot_count;
     int64_t layout, time_ms;
-    bool has_log, is_drained, is_in_ring, has_stubs, has_rules, has_indexes;
+    bool has_log, is_drained, is_in_ring, has_stubs, has_settings;
     bool was_asked;    /* in the present round */
     redisReply *files; /* owned; the reply to FILES */
 };
@@ -40,6 +40,7 @@ struct cut {
     struct failure *failure;
     struct meter *meter;
     struct relay *relay; /* NULL: connect to the nodes */
+    bool is_for_export;  /* the nodes must not count it as a backup */
     struct gather members;
     struct cut_node *nodes; /* owned; one for each member */
     int64_t paused_ms;      /* the longest pause */
@@ -47,7 +48,7 @@ struct cut {
     const char *obstacle; /* of the last attempt */
 };
 
-/* Set the first four fields, and zero the rest. The functions that return bool
+/* Set the first five fields, and zero the rest. The functions that return bool
  * return false after setting the failure. cut_deinit() follows in any case. */
 bool cut_take(struct cut *cut);
 void cut_deinit(struct cut *cut);
@@ -59,7 +60,7 @@ void cut_send(struct cut_node *node, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Return the next reply, or NULL after setting the failure. */
 redisReply *cut_receive(const struct cut *cut, struct cut_node *node, int type);
 /* Let the node remove its snapshot. */
-void cut_release(struct cut_node *node);
+void cut_release(const struct cut *cut, struct cut_node *node);
 /* Call often, so that no node closes its connection as idle. `busy` has replies
  * to come, or is NULL. */
 void cut_keep_alive(struct cut *cut, const struct cut_node *busy);

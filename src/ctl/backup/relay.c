@@ -113,6 +113,7 @@ may_repeat(const char *line)
 {
     return !strcmp(line, "BEGIN") || !strcmp(line, "FILES") ||
            !strcmp(line, "USERS") || !strcmp(line, "RULES") ||
+           !strcmp(line, "INDEXES") || !strcmp(line, "SETTINGS") ||
            !strcmp(line, "END") || !strncmp(line, "READ ", 5);
 }
 

@@ -21,7 +21,8 @@ struct restore {
     struct import import;
     bool is_backup;
     struct buf users, rules, indexes; /* their lines, each with its length */
-    uint64_t user_count, rule_count, lost_indexes;
+    uint64_t user_count, kept_users;  /* of the backup; not applied */
+    uint64_t lost_rules, lost_indexes, lost_users;
 };
 
 /* ---- The file ---- */
@@ -44,10 +45,9 @@ note_item(void *context, const struct rdb_item *item)
     if (item->kind != RDB_AUX) return true;
     restore->is_backup |=
         bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_TIME));
-    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_RULE))) {
-        restore->rule_count++;
+    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_RULE)) ||
+        bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_SETTING)))
         return keep_line(restore, &restore->rules, item->element.value);
-    }
     if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_INDEX)))
         return keep_line(restore, &restore->indexes, item->element.value);
     if (!bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_USER)))
@@ -71,10 +71,16 @@ check_backup(struct restore *restore, const char *path)
 /* For the default user, `nopass` stands for the requirepass of the old ring.
  * Setting it would remove the password of this one. */
 static bool
+has_only_rights(struct bytes name, struct bytes rules)
+{
+    return bytes_equal(name, BYTES_LIT("default")) &&
+           user_rules_has(rules, BYTES_LIT("nopass"));
+}
+
+static bool
 set_user(struct restore *restore, struct bytes name, struct bytes rules)
 {
-    bool keeps_passwords = bytes_equal(name, BYTES_LIT("default")) &&
-                           user_rules_has(rules, BYTES_LIT("nopass"));
+    bool keeps_passwords = has_only_rights(name, rules);
     struct pipeline *ring = &restore->import.ring;
     redisReply *reply = user_rules_set(
         ring, name,
@@ -87,43 +93,85 @@ set_user(struct restore *restore, struct bytes name, struct bytes rules)
     return restore->import.failure.code == CTL_OK;
 }
 
-static bool
-restore_user(struct restore *restore, struct bytes name, struct bytes rules)
+/* Return why the user must stay as the ring has it, or NULL. `ours` is NULL if
+ * the ring lacks the user. An unchanged default user counts as absent, but a
+ * requirepass is never replaced. */
+static const char *
+find_obstacle(struct restore *restore, struct bytes name, struct bytes rules,
+              const struct bytes *ours)
 {
-    redisReply *reply;
-    bool is_missing;
+    static const char exists[] =
+        "the ring has it with other rules or passwords";
+    const char *obstacle = NULL;
+    redisReply *state;
 
-    if (!restore->import.ctl->keeps_users)
-        return set_user(restore, name, rules);
-    reply = pipeline_call(
+    if (ours != NULL && bytes_equal(name, BYTES_LIT("default")) &&
+        user_rules_equal(*ours, BYTES_LIT(USER_RULES_OPEN)))
+        return NULL;
+    if (ours != NULL && !has_only_rights(name, rules)) return exists;
+    state = pipeline_try(
         &restore->import.ring, PIPELINE_ANY_DB,
-        PIPELINE_WORDS(BYTES_LIT("ACL"), BYTES_LIT("GETUSER"), name));
-    if (reply == NULL) return false;
-    is_missing = reply->type == REDIS_REPLY_NIL;
-    freeReplyObject(reply);
-    return !is_missing || set_user(restore, name, rules);
+        PIPELINE_WORDS(BYTES_LIT("KULA.BACKUP"), BYTES_LIT("USER"), name));
+    if (bytes_is_nocase(value_bytes(state), "defined")) {
+        obstacle = exists;
+    } else if (state == NULL || state->type == REDIS_REPLY_ERROR) {
+        obstacle = "the node refuses KULA.BACKUP USER, which tells whether its "
+                   "access was revoked";
+        restore->lost_users++;
+    } else if (ours == NULL && !bytes_is_nocase(value_bytes(state), "absent")) {
+        obstacle =
+            "the ring has deleted it, or replaced its users with ACL LOAD";
+    }
+    freeReplyObject(state);
+    return obstacle;
+}
+
+static bool
+restore_user(struct restore *restore, struct bytes name, struct bytes rules,
+             const redisReply *existing)
+{
+    const char *obstacle;
+    struct bytes ours;
+    bool exists = user_rules_find(existing, name, &ours);
+
+    if (restore->import.ctl->replaces_users)
+        return set_user(restore, name, rules);
+    if (exists && user_rules_equal(ours, rules)) return true;
+    obstacle = find_obstacle(restore, name, rules, exists ? &ours : NULL);
+    if (obstacle == NULL) return set_user(restore, name, rules);
+    restore->kept_users++;
+    meter_note("did not restore user %.*s without --replace-users: %s",
+               (int)name.size, name.data, obstacle);
+    return restore->import.failure.code == CTL_OK;
 }
 
 /* This connection's user comes last, since it may lose its rights. */
 static bool
 set_users(struct restore *restore)
 {
-    const char *user = restore->import.ctl->user;
-    struct bytes own = bytes_str(user != NULL ? user : "default");
+    const struct ctl *ctl = restore->import.ctl;
+    struct bytes own = bytes_str(ctl->user != NULL ? ctl->user : "default");
+    redisReply *existing =
+        restore->user_count == 0 || ctl->replaces_users
+            ? NULL
+            : pipeline_call(
+                  &restore->import.ring, PIPELINE_ANY_DB,
+                  PIPELINE_WORDS(BYTES_LIT("ACL"), BYTES_LIT("LIST")));
+    bool is_ok = restore->import.failure.code == CTL_OK;
 
     for (int round = 0; round < 2; round++) {
         struct wire_reader lines = wire_reader(buf_bytes(&restore->users));
 
-        while (!wire_is_done(&lines)) {
+        while (is_ok && !wire_is_done(&lines)) {
             struct bytes rules = wire_bytes(&lines),
                          name = ascii_take_until(&rules, ' ');
 
-            if (bytes_equal(name, own) == (round == 1) &&
-                !restore_user(restore, name, rules))
-                return false;
+            if (bytes_equal(name, own) == (round == 1))
+                is_ok = restore_user(restore, name, rules, existing);
         }
     }
-    return true;
+    freeReplyObject(existing);
+    return is_ok;
 }
 
 /* ---- Search indexes ---- */
@@ -164,12 +212,41 @@ load_keys(struct import *import, const char *path, int64_t *evictions)
                        skipped);
 }
 
+static void
+add_lack(struct buf *text, uint64_t count, const char *what)
+{
+    if (count > 0)
+        buf_must_printf(text, "%s without %" PRIu64 " of its %s",
+                        text->used > 0 ? ", and" : "", count, what);
+}
+
+static bool
+check_complete(struct restore *restore, int64_t evictions)
+{
+    struct buf text = {0};
+
+    add_lack(&text, restore->lost_rules, "rules and settings");
+    add_lack(&text, restore->lost_indexes, "search indexes");
+    add_lack(&text, restore->lost_users, "users");
+    if (evictions > 0)
+        buf_must_printf(
+            &text,
+            "%s the nodes evicted keys; raise maxmemory to keep all "
+            "of them",
+            text.used > 0 ? ", and" : "");
+    if (text.used > 0)
+        (void)failure_set(&restore->import.failure, CTL_NEGATIVE,
+                          "the backup is restored, but%.*s", (int)text.used,
+                          text.data);
+    buf_deinit(&text);
+    return restore->import.failure.code == CTL_OK;
+}
+
 static bool
 load_backup(struct restore *restore, const char *path)
 {
     struct import *import = &restore->import;
     int64_t evictions;
-    uint64_t rules;
 
     /* The file first, so that nobody empties a ring for a bad one. */
     if (!check_backup(restore, path) || !import_open_ring(import)) return false;
@@ -178,7 +255,8 @@ load_backup(struct restore *restore, const char *path)
                            "the ring is not empty; run FLUSHALL first, or use "
                            "import to merge %s into it",
                            path);
-    if (!restore_rules(&import->ring, buf_bytes(&restore->rules), &rules))
+    if (!restore_rules(&import->ring, buf_bytes(&restore->rules),
+                       &restore->lost_rules))
         return false;
     if (!load_keys(import, path, &evictions) || !create_indexes(restore) ||
         !set_users(restore)) {
@@ -187,22 +265,7 @@ load_backup(struct restore *restore, const char *path)
             "try again");
         return false;
     }
-    if (rules < restore->rule_count)
-        return failure_set(&import->failure, CTL_NEGATIVE,
-                           "the backup is restored, but without %" PRIu64
-                           " of its eviction and compression rules%s",
-                           restore->rule_count - rules,
-                           evictions > 0 ? ", and the nodes evicted keys" : "");
-    if (restore->lost_indexes > 0)
-        return failure_set(&import->failure, CTL_NEGATIVE,
-                           "the backup is restored, but without %" PRIu64
-                           " of its search indexes%s",
-                           restore->lost_indexes,
-                           evictions > 0 ? ", and the nodes evicted keys" : "");
-    return evictions <= 0 ||
-           failure_set(&import->failure, CTL_NEGATIVE,
-                       "the backup is restored, but the nodes evicted keys; "
-                       "raise maxmemory to keep all of them");
+    return check_complete(restore, evictions);
 }
 
 static void
@@ -218,6 +281,7 @@ report(const struct restore *restore)
         json_bool(&json, "dry_run", import->ctl->is_dry_run);
         tally_json(&import->loader.tally, &json);
         json_int(&json, "users", (int64_t)restore->user_count);
+        json_int(&json, "users_not_restored", (int64_t)restore->kept_users);
         json_int(&json, "expired", (int64_t)import->loader.expired);
         json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
         json_finish(&json);
@@ -227,7 +291,7 @@ report(const struct restore *restore)
         tally_write(&import->loader.tally, &out);
         buf_must_printf(
             &out, ".\nUsers: %" PRIu64 ". Left out as expired: %" PRIu64 ".\n",
-            restore->user_count, import->loader.expired);
+            restore->user_count - restore->kept_users, import->loader.expired);
     }
     ctl_print(&out);
 }
@@ -244,7 +308,8 @@ restore_run(struct ctl *ctl)
     struct stat status;
     bool is_ok;
 
-    if (ctl->word_count != 1) return ctl_usage(ctl);
+    if (ctl->word_count != 1 || (ctl->keeps_users && ctl->replaces_users))
+        return ctl_usage(ctl);
     if (stat(ctl->words[0], &status) != 0)
         return ctl_fail(ctl, CTL_NO_FILE, "%s: %s", ctl->words[0],
                         strerror(errno));

@@ -1,6 +1,5 @@
 #include "ctl/migrate/carry_over.h"
 
-#include "base/ascii.h"
 #include "bus/wire.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/migrate/user_rules.h"
@@ -8,9 +7,6 @@
 #include <stdio.h>
 
 #define ADVICE "--settings copies it"
-#define OPEN_RULES "on nopass ~* &* +@all"
-/* These add nothing to a new user, and not every server knows them. */
-#define NEUTRAL_RULES "alldbs sanitize-payload skip-sanitize-payload"
 
 enum { TEXT_BYTES = 256 };
 
@@ -168,55 +164,17 @@ has_eviction_rules(struct pipeline *server)
 
 /* ---- users ---- */
 
-/* A line of ACL LIST is "user NAME RULES". Return the name. */
-static struct bytes
-user_at(const redisReply *list, size_t index, struct bytes *rules)
-{
-    *rules = value_bytes(value_at(list, index));
-    (void)ascii_take_until(rules, ' ');
-    return ascii_take_until(rules, ' ');
-}
-
-static bool
-find_user(const redisReply *list, struct bytes name, struct bytes *rules)
-{
-    for (size_t i = 0; i < value_count(list); i++) {
-        if (bytes_equal(user_at(list, i, rules), name)) return true;
-    }
-    return false;
-}
-
-static struct bytes
-next_rule(struct bytes *rules)
-{
-    struct bytes word;
-
-    do {
-        word = ascii_take_until(rules, ' ');
-    } while (user_rules_has(BYTES_LIT(NEUTRAL_RULES " resetchannels"), word));
-    return word;
-}
-
-static bool
-are_same_rules(struct bytes a, struct bytes b)
-{
-    while (a.size > 0 || b.size > 0) {
-        if (!bytes_equal(next_rule(&a), next_rule(&b))) return false;
-    }
-    return true;
-}
-
 static void
 carry_user(struct carry_over *carry, struct bytes name, struct bytes rules,
            const redisReply *existing)
 {
     struct bytes ours;
-    bool exists = find_user(existing, name, &ours);
+    bool exists = user_rules_find(existing, name, &ours);
     bool is_default = bytes_equal(name, BYTES_LIT("default"));
     char label[TEXT_BYTES];
 
-    if ((exists && are_same_rules(rules, ours)) ||
-        (is_default && are_same_rules(rules, BYTES_LIT(OPEN_RULES))))
+    if ((exists && user_rules_equal(rules, ours)) ||
+        (is_default && user_rules_equal(rules, BYTES_LIT(USER_RULES_OPEN))))
         return;
     (void)snprintf(label, sizeof(label), "user %.*s", (int)name.size,
                    name.data);
@@ -230,9 +188,9 @@ carry_user(struct carry_over *carry, struct bytes name, struct bytes rules,
     } else if (value_count(existing) == 0) {
         note_unreadable(carry, label);
     } else {
-        note_copy(
-            carry, label, "",
-            user_rules_set(carry->to, name, "reset", rules, NEUTRAL_RULES));
+        note_copy(carry, label, "",
+                  user_rules_set(carry->to, name, "reset", rules,
+                                 USER_RULES_NEUTRAL));
     }
 }
 
@@ -261,7 +219,7 @@ carry_over_run(struct carry_over *carry)
     carry_directive(carry, &EVENTS);
     if (value_count(theirs) == 0) note_unreadable(carry, "users");
     for (size_t i = 0; i < value_count(theirs); i++) {
-        struct bytes rules, name = user_at(theirs, i, &rules);
+        struct bytes rules, name = user_rules_at(theirs, i, &rules);
 
         carry_user(carry, name, rules, ours);
     }

@@ -5,14 +5,17 @@
  */
 #include "ctl/migrate/export.h"
 
+#include "ctl/backup/backup.h"
 #include "ctl/migrate/fetch.h"
 #include "ctl/migrate/import.h"
+#include "ctl/migrate/libraries.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/migrate/tally.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
+#include "storage/rdb/reader.h"
 #include "storage/rdb/writer.h"
 #include "system/os/disk/new_file.h"
 #include "system/os/disk/rdb_file.h"
@@ -21,6 +24,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -47,6 +51,7 @@ struct export
     uint32_t version; /* without regard to boundary words */
     struct key_report skipped_keys;
     bool is_skipping; /* the present key */
+    bool lacks_libraries, lacks_indexes;
     /* Streams with released entries or producers were written, or reduced. */
     bool has_stream_extras, lost_stream_extras;
     struct key_report
@@ -317,6 +322,30 @@ write_keys(void *context, const struct key_name *keys, uint32_t count)
     return fetch_values(&fetch, keys, count);
 }
 
+/* Other servers could not read the indexes, and must not get the users. */
+static bool
+write_cut_item(void *context, const struct rdb_item *item)
+{
+    struct export *export = context;
+
+    export->lacks_indexes |= rdb_item_has_indexes(item);
+    return item->kind == RDB_AUX || write_item(export, item);
+}
+
+static bool
+write_all_keys(struct export *export)
+{
+    char path[PATH_MAX];
+
+    if (export->ctl->method == METHOD_SCAN) {
+        export->lacks_indexes = index_copy_may_exist(&export->ring);
+        return fetch_scan(&export->ring, write_keys, export);
+    }
+    (void)snprintf(path, sizeof(path), "%s", export->path);
+    return backup_read_keys(export->ctl, dirname(path), write_cut_item, export,
+                            export->failure);
+}
+
 /* ---- the rest ---- */
 
 static void
@@ -346,20 +375,6 @@ write_header(struct export *export, const redisReply *libraries)
     }
 }
 
-/* Other servers could not read them. */
-static bool
-note_indexes(struct export *export)
-{
-    redisReply *names =
-        pipeline_try(&export->ring, 0, PIPELINE_WORDS(BYTES_LIT("FT._LIST")));
-
-    if (value_count(names) > 0)
-        meter_note("search indexes are left out of the file; a backup, or an "
-                   "export to a server, has them");
-    freeReplyObject(names);
-    return export->failure->code == CTL_OK;
-}
-
 static bool
 write_preamble(struct export *export)
 {
@@ -369,14 +384,23 @@ write_preamble(struct export *export)
                                     BYTES_LIT("WITHCODE")));
 
     if (value_is_error(libraries, "ERR unknown ")) {
-        meter_note(
-            "FUNCTION is renamed or disabled, so functions are left out");
+        export->lacks_libraries = libraries_may_exist(&export->ring);
+        if (export->lacks_libraries)
+            meter_note(
+                "FUNCTION is renamed or disabled, so functions are left out");
     } else if (libraries != NULL) {
         (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
     }
     write_header(export, libraries);
     freeReplyObject(libraries);
     return export->failure->code == CTL_OK;
+}
+
+static bool
+has_everything(const struct export *export)
+{
+    return export->skipped_keys.total == 0 && !export->lacks_libraries &&
+           !export->lacks_indexes && !export->lost_stream_extras;
 }
 
 static void
@@ -388,7 +412,7 @@ report(const struct export *export)
 
     if (export->ctl->is_json) {
         json_begin(&json, &out, "export");
-        json_bool(&json, "ok", export->skipped_keys.total == 0);
+        json_bool(&json, "ok", has_everything(export));
         json_text(&json, "file", export->path);
         json_int(&json, "bytes", (int64_t) export->flushed);
         json_int(&json, "rdb_version", final_version(export));
@@ -404,6 +428,9 @@ report(const struct export *export)
                         table_size((int64_t) export->flushed).text,
                         final_version(export));
     }
+    if (export->lacks_indexes)
+        meter_note("search indexes are left out of the file; a backup, or an "
+                   "export to a server, has them");
     if (export->version > RDB_VERSION_REDIS_7_0) {
         meter_note(
             "some hash fields have expiry times, so the file needs Kula or %s",
@@ -477,6 +504,7 @@ export_write(const struct ctl *ctl, const char *path,
                  finish_file(&export) && publish_file(&export);
 
     source->tally = export.tally;
+    source->lacks_libraries = export.lacks_libraries;
     source->bytes = export.flushed;
     release(&export, is_ok);
     return is_ok;
@@ -538,10 +566,11 @@ export_run(struct ctl *ctl)
 
     if (ctl->word_count < 1 ||
         ctl->word_count > (options_is_address(ctl->words[0]) ? 2 : 1) ||
-        (ctl->prunes && !ctl->is_following))
+        (ctl->prunes && !ctl->is_following) || ctl->method == METHOD_PSYNC)
         return ctl_usage(ctl);
     export.path = ctl->words[0];
-    if (!fetch_check_databases(ctl, &failure))
+    if ((ctl->method == METHOD_SCAN || options_is_address(export.path)) &&
+        !fetch_check_databases(ctl, &failure))
         return ctl_fail(ctl, failure.code, "%s", failure.text);
     if (options_is_address(export.path) &&
         (strstr(export.path, "://") != NULL || ctl->is_following ||
@@ -562,14 +591,15 @@ export_run(struct ctl *ctl)
                           ctl->target_version);
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
-            pipeline_open_ring(&export.ring, ctl, &failure) &&
-            note_indexes(&export) && write_preamble(&export) &&
-            fetch_scan(&export.ring, write_keys, &export) &&
+            (ctl->method == METHOD_SCAN
+                 ? pipeline_open_ring(&export.ring, ctl, &failure)
+                 : pipeline_open_keyless(&export.ring, ctl, &failure)) &&
+            write_preamble(&export) && write_all_keys(&export) &&
             check_target(&export) && finish_file(&export) &&
             publish_file(&export);
     meter_clear();
     if (is_ok) report(&export);
-    code = export.skipped_keys.total > 0 ? CTL_NEGATIVE : CTL_OK;
+    code = has_everything(&export) ? CTL_OK : CTL_NEGATIVE;
     release(&export, is_ok);
     if (!is_ok) return ctl_fail(ctl, failure.code, "%s", failure.text);
     return code;

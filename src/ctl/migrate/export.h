@@ -1,5 +1,5 @@
 /*
- * export.h - write an RDB file from another source of keys than a scan.
+ * export.h - write the RDB file of a backup.
  */
 #ifndef CTL_MIGRATE_EXPORT_H
 #define CTL_MIGRATE_EXPORT_H
@@ -16,6 +16,7 @@ struct export_source {
     /* Results. */
     struct tally tally;
     uint64_t bytes;
+    bool lacks_libraries; /* and has said so */
 };
 
 /* Write the ring's functions and the source's items, with all that Kula can

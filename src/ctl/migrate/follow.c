@@ -122,6 +122,17 @@ has_cut_over(struct follow *follow)
            follow->import->offset == follow->psync.offset;
 }
 
+static bool
+has_primary(struct follow *follow)
+{
+    bool is_down;
+
+    if (!source_is_link_down(follow->source, &is_down)) return false;
+    if (!import_awaits_link(follow->import, is_down)) return true;
+    follow->replay.last_write_ms = wait_now_ms();
+    return false;
+}
+
 /* Return true if the source's Sentinels, if any, still take it for the master.
  * Set the failure if their doubts last. */
 static bool
@@ -202,7 +213,8 @@ apply_stream(struct follow *follow)
             !take_sample(follow, wait_now_ms()))
             return ENDED_FAILED;
         if (follow->replay.recopy.wanted_count == 0) note_progress(follow);
-        if (has_cut_over(follow) && is_confirmed(follow)) return ENDED_DONE;
+        if (has_cut_over(follow) && has_primary(follow) && is_confirmed(follow))
+            return ENDED_DONE;
         if (follow->import->failure.code != CTL_OK) return ENDED_FAILED;
         show_lag(follow);
     }

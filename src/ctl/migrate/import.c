@@ -6,11 +6,13 @@
 
 #include "ctl/migrate/directives.h"
 #include "ctl/table.h"
+#include "ctl/wait.h"
 #include "storage/rdb/reader.h"
 #include "system/os/disk/rdb_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -61,27 +63,57 @@ open_ring(struct import *import)
                                                            : "Import anyway?");
 }
 
+static int64_t
+sum_info(const struct ctl *server, bool is_kula, const char *section,
+         const char *field)
+{
+    const char *words[] = {"INFO", section};
+    struct gather gather = {0};
+    int64_t total = 0;
+
+    if (is_kula) (void)gather_run(&gather, server, 2, words);
+    for (uint32_t i = 0; i < gather.count; i++)
+        total += value_info_int(gather.nodes[i].answer, field);
+    if (gather.count == 0) {
+        redisReply *info = peer_try(server, 2, words);
+
+        total = value_info_int(info, field);
+        freeReplyObject(info);
+    }
+    gather_deinit(&gather);
+    return total;
+}
+
 int64_t
 import_count_evictions(const struct import *import)
 {
-    const char *words[] = {"INFO", "stats"};
-    struct gather gather;
-    int64_t total = 0;
-    uint32_t i;
-
     if (import->ctl->is_dry_run) return 0;
-    if (import->target != NULL && !import->target->is_kula) {
-        redisReply *info = peer_try(import->ring.ctl, 2, words);
+    return sum_info(import->ring.ctl,
+                    import->target == NULL || import->target->is_kula, "stats",
+                    "evicted_keys");
+}
 
-        total = value_info_int(info, "evicted_keys");
-        freeReplyObject(info);
-        return total;
+int64_t
+import_count_changes(const struct source *source)
+{
+    return sum_info(&source->ctl, source->is_kula, "persistence",
+                    "rdb_changes_since_last_save");
+}
+
+bool
+import_awaits_link(struct import *import, bool is_down)
+{
+    bool was_down = import->is_link_down;
+
+    import->is_link_down = is_down;
+    if (!is_down) return was_down;
+    if (import->ctl->is_forced) return false;
+    if (!was_down) {
+        meter_note("the cut-over waits, because the source's link to its "
+                   "primary is down");
+        import->link_deadline_ms = pipeline_deadline_ms(import->ctl);
     }
-    (void)gather_run(&gather, import->ring.ctl, 2, words);
-    for (i = 0; i < gather.count; i++)
-        total += value_info_int(gather.nodes[i].answer, "evicted_keys");
-    gather_deinit(&gather);
-    return total;
+    return wait_now_ms() < import->link_deadline_ms;
 }
 
 /* ---- files ---- */
@@ -226,6 +258,31 @@ open_file(struct file *file, const char *path)
     return true;
 }
 
+/* The later writes are in files beside it, named NAME.N.incr.aof. */
+static void
+check_aof_base(struct import *import, const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    struct buf pattern = {0};
+    struct stat status;
+    glob_t found = {0};
+
+    if (strstr(path, ".base.rdb") == NULL) return;
+    meter_note("warning: the base of an append-only log lacks the "
+               "later writes. To get all, " AOF_ADVICE);
+    buf_must_printf(&pattern, "%.*s*.incr.aof%c",
+                    slash != NULL ? (int)(slash + 1 - path) : 0, path, '\0');
+    (void)glob(pattern.data, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (stat(found.gl_pathv[i], &status) != 0 || status.st_size == 0)
+            continue;
+        meter_note("skipped the writes in %s", found.gl_pathv[i]);
+        import->loader.other_problems++;
+    }
+    globfree(&found);
+    buf_deinit(&pattern);
+}
+
 bool
 import_read_backup(struct import *import, const char *path, rdb_visitor *visit,
                    void *context)
@@ -244,8 +301,7 @@ import_read_backup(struct import *import, const char *path, rdb_visitor *visit,
 /* ---- the report ---- */
 
 static void
-write_json(const struct import *import, int code, int64_t evictions,
-           struct buf *out)
+write_json(const struct import *import, int code, struct buf *out)
 {
     struct json json;
 
@@ -259,7 +315,7 @@ write_json(const struct import *import, int code, int64_t evictions,
     key_report_json(&import->skipped, &json, "skipped");
     json_int(&json, "other_problems", (int64_t)import->loader.other_problems);
     carry_over_json(&import->settings, &json);
-    json_int(&json, "evictions", evictions);
+    json_int(&json, "evictions", import->evictions);
     json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
     json_text(&json, "method",
               import->source == NULL ? "file"
@@ -283,21 +339,33 @@ write_json(const struct import *import, int code, int64_t evictions,
     json_finish(&json);
 }
 
+/* Return NULL if the copy is complete. Otherwise say what to do about it. */
 static const char *
-advise(const struct import *import)
+find_lack(const struct import *import)
 {
     if (import->is_link_down)
         return "check the source's primary before clients switch";
-    if (import->is_unconfirmed)
-        return "check that its Sentinels still name the source as the master "
-               "before clients switch";
+    if (import->evictions > 0)
+        return "keys were evicted; raise maxmemory and copy again before "
+               "clients switch";
     if (import->extra.total > 0)
         return "the target has keys that the ring lacks. If they are stale, "
                "delete them or export with --prune before clients switch";
     if (import->is_extra_unknown)
         return "look for stale keys in the target before clients switch";
-    if (import->skipped.total + import->loader.other_problems > 0)
+    if (import->is_inexact ||
+        import->skipped.total + import->loader.other_problems > 0)
         return "check what was skipped before clients switch";
+    return NULL;
+}
+
+static const char *
+advise(const struct import *import)
+{
+    if (find_lack(import) != NULL) return find_lack(import);
+    if (import->is_unconfirmed)
+        return "check that its Sentinels still name the source as the master "
+               "before clients switch";
     if (import->target == NULL && !import->was_empty)
         return "the ring had keys before. Look for stale ones with 'kula-ctl "
                "compare' before clients switch";
@@ -339,22 +407,22 @@ write_text(const struct import *import, struct buf *out)
 }
 
 static int
-report(const struct import *import, int64_t evictions)
+report(const struct import *import)
 {
     int code = import->failure.code;
     struct buf out = {0};
 
-    if (code == CTL_OK &&
-        import->skipped.total + import->loader.other_problems > 0)
-        code = CTL_NEGATIVE;
+    if (code == CTL_OK && find_lack(import) != NULL) code = CTL_NEGATIVE;
     meter_clear();
-    if (evictions > 0)
+    if (import->evictions > 0)
         meter_note("the %s evicted %" PRId64
-                   " copies of keys meanwhile; the data may not fit maxmemory",
-                   import->target != NULL ? "target" : "nodes", evictions);
+                   " copies of keys meanwhile, so keys are missing; raise "
+                   "maxmemory to keep all of them",
+                   import->target != NULL ? "target" : "nodes",
+                   import->evictions);
     if (import->failure.code != CTL_OK) meter_note("%s", import->failure.text);
     if (import->ctl->is_json) {
-        write_json(import, code, evictions, &out);
+        write_json(import, code, &out);
     } else if (import->failure.code == CTL_OK) {
         write_text(import, &out);
     }
@@ -426,7 +494,8 @@ copy_server(struct import *import, struct source *source)
         .to = import->loader.ring,
         .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
     import->indexes = (struct index_copy){.from = &source->pipeline,
-                                          .to = import->loader.ring};
+                                          .to = import->loader.ring,
+                                          .is_from_kula = source->is_kula};
     import->loader.knows_indexes = true;
     if (!carry_over_run(&import->settings) || !index_copy_run(&import->indexes))
         return;
@@ -440,10 +509,10 @@ copy_server(struct import *import, struct source *source)
         return;
     if (!index_copy_run(&import->indexes)) return;
     find_directives(import);
-    if (import->ctl->is_following &&
+    if ((import->ctl->is_following || import->uses_scan) &&
         source_is_link_down(source, &import->is_link_down) &&
         import->is_link_down)
-        meter_note("warning: the source is a replica whose link to its primary "
+        meter_note("the source is a replica whose link to its primary "
                    "is down; the ring may lack the primary's latest writes");
 }
 
@@ -457,7 +526,7 @@ run_from(struct import *import, struct file *file, struct source *source)
 
     import->source = source;
     if (code != CTL_OK)
-        return import->failure.code != CTL_OK ? report(import, 0) : code;
+        return import->failure.code != CTL_OK ? report(import) : code;
     evictions = import_count_evictions(import);
     if (source != NULL) {
         copy_server(import, source);
@@ -467,10 +536,11 @@ run_from(struct import *import, struct file *file, struct source *source)
                read_file(file, loader_add, &import->loader)) {
         (void)loader_flush(&import->loader);
     }
-    evictions = import->failure.code == CTL_OK
-                    ? import_count_evictions(import) - evictions
-                    : 0;
-    return report(import, evictions > 0 ? evictions : 0);
+    if (import->failure.code == CTL_OK)
+        evictions = import_count_evictions(import) - evictions;
+    if (import->failure.code == CTL_OK && evictions > 0)
+        import->evictions = evictions;
+    return report(import);
 }
 
 void
@@ -510,9 +580,7 @@ import_run(struct ctl *ctl)
         code = run_from(&import, NULL, &source);
         source_close(&source);
     } else {
-        if (strstr(ctl->words[0], ".base.rdb") != NULL)
-            meter_note("warning: the base of an append-only log lacks the "
-                       "later writes. To get all, " AOF_ADVICE);
+        check_aof_base(&import, ctl->words[0]);
         (void)open_file(&file, ctl->words[0]);
         code = run_from(&import, &file, NULL);
         if (file.data.fd >= 0) (void)close(file.data.fd);
@@ -544,9 +612,7 @@ import_run_reversed(const struct ctl *ctl)
                             .loader.skipped = &import.skipped};
     int code;
 
-    if (ctl->is_for_valkey || ctl->target_version != 0 ||
-        ctl->method == METHOD_PSYNC)
-        return ctl_usage(ctl);
+    if (ctl->is_for_valkey || ctl->target_version != 0) return ctl_usage(ctl);
     meter_init(&import.meter);
     if (source_open_target(&target, ctl, &import.failure) &&
         check_target(&target, &import.failure))

@@ -26,6 +26,8 @@ struct import {
     bool was_empty;
     bool owns_ring; /* all its keys come from the source */
     bool uses_scan;
+    bool is_inexact; /* the source changed during a scan that does not follow */
+    int64_t evictions; /* at the destination, during the copy */
     struct key_report skipped;
     struct key_report extra; /* keys that only an export's target has */
     bool is_extra_unknown;   /* the target refused the search */
@@ -40,6 +42,7 @@ struct import {
     uint64_t commands, recopied, resumptions, snapshots;
     int64_t offset;
     bool is_link_down; /* of the source to its primary, at the cut-over */
+    int64_t link_deadline_ms;  /* of the wait for that link */
     uint64_t passes, repaired; /* of comparisons, with SCAN */
 };
 
@@ -49,6 +52,12 @@ void import_deinit(struct import *import);
 
 /* The nodes' total of evicted keys; 0 in a dry run. */
 int64_t import_count_evictions(const struct import *import);
+
+/* The source's changes since it was last saved. */
+int64_t import_count_changes(const struct source *source);
+/* Return true if the cut-over must wait for another quiet second, because the
+ * source's link to its primary is down or has just come back. */
+bool import_awaits_link(struct import *import, bool is_down);
 
 /* The others return false after setting the failure. */
 

@@ -6,6 +6,25 @@
 
 enum { UNSEEN = -1 };
 
+bool
+index_copy_may_exist(struct pipeline *server)
+{
+    return pipeline_may_have(server, "search", "search_number_of_indexes");
+}
+
+static void
+check_synonyms(struct index_copy *copy, struct bytes name)
+{
+    redisReply *terms = pipeline_try(
+        copy->from, 0, PIPELINE_WORDS(BYTES_LIT("FT.SYNDUMP"), name));
+
+    if (value_count(terms) > 0 && copy->seen.used == 0)
+        meter_note("skipped the synonyms of the search index %.*s",
+                   (int)min_u64(name.size, 128), name.data);
+    copy->problems += value_count(terms) > 0;
+    freeReplyObject(terms);
+}
+
 /* Append an entry like those of `seen`, with any result. */
 static void
 add_index(struct index_copy *copy, struct bytes name, struct buf *list)
@@ -22,6 +41,7 @@ add_index(struct index_copy *copy, struct bytes name, struct buf *list)
         index_command_from_info(name, info, &words);
         wire_put_bytes(list, buf_bytes(&words));
         wire_put_u8(list, INDEX_CREATED);
+        if (!copy->is_from_kula) check_synonyms(copy, name);
     }
     buf_deinit(&words);
     freeReplyObject(info);
@@ -36,9 +56,15 @@ list_indexes(struct index_copy *copy, struct buf *list)
     bool is_known = names != NULL && names->type != REDIS_REPLY_ERROR;
 
     if (names != NULL && !is_known && !value_is_error(names, "ERR unknown ") &&
-        !copy->is_unlisted)
-        meter_note("skipped the search indexes, if there are any: %s",
-                   names->str);
+        index_copy_may_exist(copy->from)) {
+        if (!copy->is_unlisted)
+            meter_note("skipped the search indexes: %s", names->str);
+        copy->problems++;
+    }
+    if (value_count(names) > 0 && copy->seen.used == 0 && !copy->is_from_kula)
+        meter_note(
+            "FT.INFO shows no aliases or PHONETIC options, so "
+            "the search indexes arrive without them, and without synonyms");
     copy->is_unlisted = !is_known;
     for (size_t i = 0;
          i < value_count(names) && copy->from->failure->code == CTL_OK; i++)

@@ -10,11 +10,12 @@
 
 #include "ctl/migrate/pipeline.h"
 
-/* Zero it and set the first two fields. */
+/* Zero it and set the first three fields. */
 struct index_copy {
     struct pipeline *from;
     struct pipeline *to; /* NULL: a dry run, which does nothing */
-    uint64_t problems;   /* indexes that the last call could not copy */
+    bool is_from_kula;
+    uint64_t problems; /* indexes that the last call could not copy */
     /* What the source had then: bytes words | u8 enum index_creation. */
     struct buf seen;
     bool is_unlisted; /* the source has refused FT._LIST */
@@ -24,6 +25,8 @@ struct index_copy {
  * longer has. The ring's own indexes stay, even under the same name. Return
  * false after setting the failure. */
 bool index_copy_run(struct index_copy *copy);
+/* Return false if INFO shows that the server has no indexes. */
+bool index_copy_may_exist(struct pipeline *server);
 void index_copy_deinit(struct index_copy *copy);
 
 #endif

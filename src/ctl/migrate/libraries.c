@@ -49,6 +49,12 @@ apply_changes(const redisReply *old, const redisReply *list,
 }
 
 bool
+libraries_may_exist(struct pipeline *server)
+{
+    return pipeline_may_have(server, "memory", "number_of_libraries");
+}
+
+bool
 libraries_copy(struct libraries *libraries, struct source *source,
                struct loader *loader)
 {
@@ -64,7 +70,8 @@ libraries_copy(struct libraries *libraries, struct source *source,
         libraries->copied = list;
         return source->pipeline.failure->code == CTL_OK;
     }
-    if (!value_is_error(list, "ERR unknown ") && !libraries->is_refused) {
+    if (!libraries->is_refused && (!value_is_error(list, "ERR unknown ") ||
+                                   libraries_may_exist(&source->pipeline))) {
         meter_note("skipped the function libraries, if there are any: %s",
                    list->str);
         libraries->is_refused = true;

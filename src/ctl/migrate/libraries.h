@@ -18,6 +18,8 @@ struct libraries {
  */
 bool libraries_copy(struct libraries *libraries, struct source *source,
                     struct loader *loader);
+/* Return false if a server without FUNCTION is known to have no libraries. */
+bool libraries_may_exist(struct pipeline *server);
 void libraries_deinit(struct libraries *libraries);
 
 #endif

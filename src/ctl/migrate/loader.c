@@ -310,6 +310,7 @@ note_lost_extras(struct loader *loader)
         loader->has_lost_extras)
         return;
     loader->has_lost_extras = true;
+    loader->other_problems++;
     meter_note(LOADER_LOST_EXTRAS);
 }
 
@@ -405,6 +406,18 @@ add_library(struct loader *loader, struct bytes source)
     return loader_flush(loader);
 }
 
+static void
+note_lost_indexes(struct loader *loader, const struct rdb_item *item)
+{
+    if (loader->knows_indexes) return;
+    loader->knows_indexes = true;
+    loader->other_problems++;
+    meter_note("left out the file's search indexes; %s, or create them "
+               "again. " RDB_INDEX_MARKS,
+               item->kind == RDB_AUX ? "use restore"
+                                     : "import from the server");
+}
+
 bool
 loader_add(void *context, const struct rdb_item *item)
 {
@@ -415,17 +428,13 @@ loader_add(void *context, const struct rdb_item *item)
     } else if (item->kind == RDB_LIBRARY) {
         return add_library(loader, item->text);
     } else if (rdb_item_has_indexes(item)) {
-        if (!loader->knows_indexes)
-            meter_note("left out the file's search indexes, if it has any; "
-                       "create them again, or %s",
-                       item->kind == RDB_AUX ? "use restore"
-                                             : "import from the server");
-        loader->knows_indexes = true;
+        note_lost_indexes(loader, item);
     } else if (item->kind == RDB_SKIPPED && item->skipped.key != NULL) {
         skip(loader, item->skipped.key, item->skipped.what);
     } else if (item->kind == RDB_SKIPPED) {
-        meter_note("ignored data that belongs to no key: %s",
+        meter_note("skipped data that belongs to no key: %s",
                    item->skipped.what);
+        loader->other_problems++;
     } else if (item->kind != RDB_AUX && !loader->is_ignored) {
         if (item->kind == RDB_STRING) return send_string(loader, item->text);
         if (item->kind == RDB_MODULE && loader->key.type == TYPE_BLOOM &&

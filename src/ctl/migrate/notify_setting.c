@@ -71,7 +71,10 @@ extend(struct notify_setting *setting, const char *letters)
     redisReply *reply;
     bool is_set;
 
-    if (setting->changes == 0) setting->is_unset = lacks_ring_value(source);
+    /* Another value than the original is the operator's, and must stay. */
+    setting->is_unset =
+        lacks_ring_value(source) ||
+        (setting->is_unset && !strcmp(letters, setting->original));
     (void)snprintf(wanted, sizeof(wanted), "%s%sA", letters,
                    strpbrk(letters, "KE") != NULL ? "" : "E");
     reply = pipeline_try(&source->pipeline, PIPELINE_ANY_DB,
@@ -317,8 +320,14 @@ notify_setting_renew(struct notify_setting *setting)
     struct failure *failure = setting->source->pipeline.failure;
     char letters[NOTIFY_LETTERS_MAX];
 
-    if (setting->is_managed && read_letters(setting->source, letters) &&
-        !ensure(setting, letters))
+    if (setting->is_managed)
+        setting->is_managed = read_letters(setting->source, letters);
+    if (!setting->is_managed) return failure->code == CTL_OK;
+    /* Each node would then return to its file's value at its next reload. */
+    if (setting->changes > 0 && covers_all_writes(letters) &&
+        lacks_ring_value(setting->source))
+        memcpy(letters, setting->original, sizeof(letters));
+    if (!ensure(setting, letters))
         return failure_set(failure, CTL_REFUSED,
                            "the source's " NAME " has changed to \"%s\", and "
                            "CONFIG SET is refused",

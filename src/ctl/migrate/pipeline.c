@@ -428,6 +428,19 @@ read_limit(const struct ctl *ctl, const char *name)
 }
 
 bool
+pipeline_may_have(struct pipeline *pipeline, const char *section,
+                  const char *field)
+{
+    redisReply *info =
+        pipeline_try(pipeline, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("INFO"), bytes_str(section)));
+    bool may_have = value_is_error(info, "") || value_info_int(info, field) > 0;
+
+    freeReplyObject(info);
+    return may_have;
+}
+
+bool
 pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                    struct failure *failure)
 {

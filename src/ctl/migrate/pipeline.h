@@ -97,6 +97,10 @@ redisReply *pipeline_try(struct pipeline *pipeline, uint32_t db,
 /* The same, but an error reply is a failure. */
 redisReply *pipeline_call(struct pipeline *pipeline, uint32_t db,
                           const struct bytes *words, uint32_t count);
+/* Return false if a count in INFO is 0 or absent; true also if INFO is refused.
+ */
+bool pipeline_may_have(struct pipeline *pipeline, const char *section,
+                       const char *field);
 /* Make an error reply, or one of another type, the failure. */
 bool pipeline_expect(struct pipeline *pipeline, const redisReply *reply,
                      int type);

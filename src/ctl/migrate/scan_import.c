@@ -22,6 +22,7 @@
  */
 #include "ctl/migrate/import.h"
 
+#include "ctl/backup/backup.h"
 #include "ctl/migrate/copier.h"
 #include "ctl/migrate/cut_over.h"
 #include "ctl/migrate/differ.h"
@@ -29,6 +30,7 @@
 #include "ctl/migrate/name_log.h"
 #include "ctl/migrate/notify_setting.h"
 #include "ctl/migrate/patch.h"
+#include "ctl/migrate/spool.h"
 #include "ctl/migrate/subscription.h"
 #include "ctl/wait.h"
 
@@ -43,6 +45,8 @@ enum {
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
     VERIFY_MS = 5000,
     VERIFY_REST_FACTOR = 100,
+    AUDIT_MS = 15 * 1000,
+    AUDIT_REST_FACTOR = 20,
     NAMES_SLACK_BYTES = 16 * 1024 * 1024,
     KEPT_PERCENT_MIN = 95,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
@@ -67,6 +71,8 @@ struct scan_import {
     int64_t quiet_from_ms; /* a silent write was found then */
     uint64_t gaps;         /* that a pass has covered */
     uint64_t upheavals;    /* of the source, that count among the gaps */
+    uint32_t renewals;     /* of the setting, likewise */
+    int64_t audit_ms; /* of the next pass, if the setting cannot be watched */
 
     /* the pass */
     struct differ differ;
@@ -315,7 +321,8 @@ check_target(const struct scan_import *scan)
 }
 
 /* The source remembers only one earlier replication ID, so each failover has to
- * be seen. */
+ * be seen. A renewed setting counts as a gap one check later, when all nodes of
+ * a ring have it. */
 static bool
 watch_source(struct scan_import *scan)
 {
@@ -324,10 +331,12 @@ watch_source(struct scan_import *scan)
     if (!source_check_history(scan->source) || !check_target(scan))
         return false;
     scan->subscription.is_replica = scan->source->is_replica;
-    if (scan->upheavals != scan->source->upheavals)
+    if (scan->upheavals != scan->source->upheavals ||
+        scan->renewals != scan->setting.changes)
         subscription_note_gap(&scan->subscription);
     scan->upheavals = scan->source->upheavals;
-    return true;
+    scan->renewals = scan->setting.changes;
+    return notify_setting_renew(&scan->setting);
 }
 
 /* A pass after a gap gives way to the final one. */
@@ -585,8 +594,11 @@ try_cut_over(struct scan_import *scan, struct subscription_state state)
 {
     uint32_t changes = scan->setting.changes;
 
-    if (!notify_setting_renew(&scan->setting)) return false;
-    if (scan->setting.changes != changes) {
+    if (!notify_setting_renew(&scan->setting) ||
+        !source_check_history(scan->source))
+        return false;
+    if (scan->setting.changes != changes ||
+        import_awaits_link(scan->import, scan->source->is_link_down)) {
         scan->quiet_from_ms = wait_now_ms();
         return false;
     }
@@ -599,6 +611,17 @@ try_cut_over(struct scan_import *scan, struct subscription_state state)
         meter_note("the source still takes writes; the comparison will start "
                    "again");
     return false;
+}
+
+/* Without CONFIG, only a comparison shows that notifications have stopped. */
+static void
+audit(struct scan_import *scan, struct subscription_state state)
+{
+    int64_t start_ms = wait_now_ms();
+
+    (void)run_pass(scan, state, false);
+    scan->audit_ms = wait_now_ms() + AUDIT_MS +
+                     AUDIT_REST_FACTOR * (wait_now_ms() - start_ms);
 }
 
 static void
@@ -622,6 +645,7 @@ follow(struct scan_import *scan)
 
     if (!check_extra_keys(scan)) return;
     scan->names_bytes = scan->names.size;
+    scan->audit_ms = wait_now_ms() + AUDIT_MS;
     cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
     while (!has_failed(scan) && pause_briefly(scan) && watch_source(scan)) {
         int64_t requested_ms = cut_over_requested_ms();
@@ -634,8 +658,11 @@ follow(struct scan_import *scan)
         } else if (requested_ms == 0 && state.is_connected &&
                    state.gaps != scan->gaps) {
             meter_note("notifications were lost; comparing all keys");
-            if (notify_setting_renew(&scan->setting))
-                (void)run_pass(scan, state, false);
+            (void)run_pass(scan, state, false);
+        } else if (requested_ms == 0 && state.is_connected &&
+                   !scan->setting.is_managed &&
+                   wait_now_ms() >= scan->audit_ms) {
+            audit(scan, state);
         } else if (requested_ms == 0 && state.is_connected &&
                    !scan->source->is_link_down &&
                    scan->names.size >
@@ -681,11 +708,47 @@ prepare_following(struct scan_import *scan)
     scan->applied_ms = wait_now_ms();
     scan->source->context = scan;
     if (import->target != NULL) scan->source->has_kept_keys = has_kept_keys;
-    return check_pruning(scan) &&
-           name_log_open(&scan->names, &import->failure) &&
-           subscription_start(&scan->subscription, &scan->source->pipeline) &&
-           notify_setting_enable(&scan->setting, scan->source,
-                                 import->ctl->is_forced);
+    if (!check_pruning(scan) ||
+        !name_log_open(&scan->names, &import->failure) ||
+        !subscription_start(&scan->subscription, &scan->source->pipeline) ||
+        !notify_setting_enable(&scan->setting, scan->source,
+                               import->ctl->is_forced))
+        return false;
+    scan->renewals = scan->setting.changes;
+    return true;
+}
+
+static bool
+copy_all(struct scan_import *scan)
+{
+    return source_scan(scan->source, copy_listed, scan) &&
+           source_check_history(scan->source);
+}
+
+/* A scan can miss or repeat an element that moves between keys. Whoever asks
+ * for the method by name accepts that. */
+static void
+copy_once(struct scan_import *scan)
+{
+    struct import *import = scan->import;
+    bool must_be_exact =
+        import->ctl->method == METHOD_AUTO && !import->ctl->is_dry_run;
+    int64_t changes;
+
+    if (must_be_exact && import->target != NULL) {
+        if (backup_read_keys(import->ctl, spool_directory(), loader_add,
+                             &import->loader, &import->failure))
+            (void)loader_flush(&import->loader);
+        return;
+    }
+    changes = import_count_changes(scan->source);
+    if (!copy_all(scan) || import_count_changes(scan->source) == changes)
+        return;
+    import->is_inexact = must_be_exact;
+    meter_note(
+        "the source changed during the scan, so the copy is not from one "
+        "instant; use --follow%s",
+        must_be_exact ? ", or accept that with --method scan" : "");
 }
 
 bool
@@ -712,16 +775,14 @@ scan_import_run(struct import *import, struct source *source)
 
     if (check_rings_differ(&scan) && source_pin(source) &&
         (!is_following || prepare_following(&scan)) &&
-        libraries_copy(&scan.libraries, source, &import->loader) &&
-        source_scan(source, copy_listed, &scan) &&
-        source_check_history(source)) {
-        if (is_following) {
+        libraries_copy(&scan.libraries, source, &import->loader)) {
+        if (!is_following) {
+            copy_once(&scan);
+        } else if (copy_all(&scan)) {
             follow(&scan);
-        } else {
-            meter_note("the copy is not from one instant; if the source takes "
-                       "writes, use --follow");
         }
     }
+    import->loader.other_problems += scan.loader.other_problems;
     subscription_stop(&scan.subscription);
     cut_over_clean_up();
     source->has_kept_keys = NULL;

@@ -14,15 +14,22 @@
 
 enum { CAPACITY_MIN = 1024 * 1024, KEPT_BYTES = 16 * 1024 * 1024 };
 
+const char *
+spool_directory(void)
+{
+    const char *directory = getenv("TMPDIR");
+
+    return directory != NULL && directory[0] != '\0' ? directory : "/var/tmp";
+}
+
 int
 spool_create_file(uint64_t *capacity, struct failure *failure)
 {
-    const char *directory = getenv("TMPDIR");
+    const char *directory = spool_directory();
     struct statvfs disk = {0};
     char path[PATH_MAX];
     int fd;
 
-    if (directory == NULL || directory[0] == '\0') directory = "/var/tmp";
     (void)snprintf(path, sizeof(path), "%s/kula-ctl.XXXXXX", directory);
     fd = mkostemp(path, O_CLOEXEC);
     if (fd < 0) {

@@ -36,5 +36,7 @@ int64_t spool_read(struct spool *spool, char *out, size_t size,
                    int64_t wait_ms);
 void spool_close(struct spool *spool);
 bool spool_is_closed(struct spool *spool);
+/* $TMPDIR, or else /var/tmp. */
+const char *spool_directory(void);
 
 #endif

@@ -11,6 +11,45 @@ user_rules_has(struct bytes line, struct bytes word)
     return false;
 }
 
+static struct bytes
+next_rule(struct bytes *rules)
+{
+    struct bytes word;
+
+    do {
+        word = ascii_take_until(rules, ' ');
+    } while (
+        user_rules_has(BYTES_LIT(USER_RULES_NEUTRAL " resetchannels"), word));
+    return word;
+}
+
+bool
+user_rules_equal(struct bytes a, struct bytes b)
+{
+    while (a.size > 0 || b.size > 0) {
+        if (!bytes_equal(next_rule(&a), next_rule(&b))) return false;
+    }
+    return true;
+}
+
+/* A line is "user NAME RULES". */
+struct bytes
+user_rules_at(const redisReply *list, size_t index, struct bytes *rules)
+{
+    *rules = value_bytes(value_at(list, index));
+    (void)ascii_take_until(rules, ' ');
+    return ascii_take_until(rules, ' ');
+}
+
+bool
+user_rules_find(const redisReply *list, struct bytes name, struct bytes *rules)
+{
+    for (size_t i = 0; i < value_count(list); i++) {
+        if (bytes_equal(user_rules_at(list, i, rules), name)) return true;
+    }
+    return false;
+}
+
 static void
 add_words(struct buf *words, struct bytes line, const char *omitted)
 {

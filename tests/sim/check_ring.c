@@ -7,6 +7,7 @@
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/lag.h"
 #include "cluster/replication/host/sets.h"
+#include "cluster/topology/plan.h"
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
 #include "sim/threads.h"
@@ -54,6 +55,8 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     ring_view = sim_ring_view(sim, node);
     if (members == NULL || ring_view == NULL) return "is not one of a ring";
     if (members_standing(members) == MEMBERS_LOADING) return "is loading";
+    if (plan_is_drained(members, members_self_number(members)))
+        return "has yet to finish leaving";
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health == MEMBER_REMOVED) continue;
         if (view.is_self && view.facts->phase != MEMBER_NORMAL)

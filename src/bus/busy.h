@@ -8,12 +8,8 @@
 #ifndef BUS_BUSY_H
 #define BUS_BUSY_H
 
+#include "base/timing.h"
 #include "bus/link.h"
-
-enum {
-    BUSY_ROUND_MS = 50,        /* between frames, and before the first */
-    BUSY_STUCK_MS = 30 * 1000, /* a longer turn is a failure */
-};
 
 /* Return true if a link is owed a BUSY frame. Like a PONG, the frame is an
  * answer: a node that cannot hear its peer must fall silent. */

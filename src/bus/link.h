@@ -23,6 +23,7 @@
 #include "base/lock.h"
 #include "base/node_id.h"
 #include "base/slice_queue.h"
+#include "base/timing.h"
 #include "bus/frame.h"
 #include "bus/skip.h"
 
@@ -33,15 +34,10 @@ enum {
     LINK_RING_NAME_MAX = 64,
     LINK_REPLICAS_MAX = 1000,
     LINK_REASON_MAX = 200,
-    LINK_PING_MS = 200,       /* silence after which an open link pings, if
-                               * something is awaited */
-    LINK_IDLE_PING_MS = 1000, /* the same where nothing is awaited */
-    LINK_SILENT_MS = 400,     /* owed a sign of life so long: go round it */
-    LINK_CLOCK_MS = 500,      /* the same on one that is in use, for what the
+    LINK_CLOCK_MS = 500,      /* between pings on a link in use, for what the
                                * PONG says of the clocks */
     LINK_ASKED_MS = 5000,     /* how long after a question an answer may
                                * still be awaited, for all that a link knows */
-    LINK_GREETING_MS = 3000,  /* the handshake takes no longer */
     LINK_OUT_SOFT = 4 << 20,  /* unsent bytes at which clients are held back */
     LINK_OUT_HARD = 64 << 20, /* (above one frame) at which the link breaks */
     LINK_LARGE = 1 << 20,     /* a frame that takes its time: */

@@ -5,11 +5,9 @@
 #ifndef NODE_READINESS_H
 #define NODE_READINESS_H
 
+#include "base/timing.h"
 #include "node/node.h"
 #include "node/services/service/service.h"
-
-/* It outlasts the wait for the clock after a crash; see restart.c. */
-enum { READINESS_RECONNECT_MS = 4000 };
 
 /* Worker 0 of a ring, after the sets' tick and before loading ends. */
 void readiness_update(struct worker *worker);

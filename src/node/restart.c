@@ -12,10 +12,11 @@
  */
 #include "node/inside.h"
 
+#include "base/timing.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/storage.h"
 
-enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2 };
+enum { ABOVE_MS = 2 };
 
 /* ---- stopping ---- */
 
@@ -66,7 +67,7 @@ node_await_ceiling(struct node *node, int64_t now_ms, int64_t wall_ms)
 
     if (ahead_ms <= ABOVE_MS || members_count(ring->members) <= 1) return;
     ring->ceiling_wait_ms =
-        now_ms + (ahead_ms < WAIT_MAX_MS ? ahead_ms : WAIT_MAX_MS);
+        now_ms + (ahead_ms < CEILING_AHEAD_MS ? ahead_ms : CEILING_AHEAD_MS);
     node_begin_load(node);
 }
 

@@ -3,14 +3,10 @@
 #include "base/memory.h"
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/state.h"
+#include "sim/bounds.h"
 #include "sim/check.h"
 
-enum {
-    LOOK_MS = 50,
-    RECOVERY_MS = 4000, /* for links to open again, and for gossip */
-    /* A log that could not make a large segment refuses growth for 5 s. */
-    LOG_RECOVERY_MS = 5500,
-};
+enum { LOOK_MS = 50 };
 
 struct availability {
     struct sim *sim;
@@ -198,7 +194,8 @@ excuse_slots(struct availability *availability, const struct network *network,
             until_ms = availability->rests_until_ms[i];
     }
     if (until_ms == 0 || table == NULL) return;
-    if (until_ms > now_ms + RECOVERY_MS) until_ms = now_ms + RECOVERY_MS;
+    if (until_ms > now_ms + BOUND_RECOVERY_MS)
+        until_ms = now_ms + BOUND_RECOVERY_MS;
     for (uint32_t slot = 0; slot < table->slot_count; slot++) {
         if (!has_quorum(availability->sim, network,
                         availability->holders[slot] & able,
@@ -222,7 +219,7 @@ look(struct availability *availability)
             full |= 1U << node;
         } else if (availability->full >> node & 1) {
             availability->rests_until_ms[node] =
-                sim_now_ms(availability->sim) + LOG_RECOVERY_MS;
+                sim_now_ms(availability->sim) + BOUND_LOG_RECOVERY_MS;
         }
     }
     for (uint32_t node = 0; node < availability->nodes; node++) {
@@ -263,7 +260,7 @@ availability_new(struct sim *sim, uint32_t nodes, struct verdict *verdict)
         .excused_until_ms = mem_must_zero(SLOT_COUNT * sizeof(int64_t)),
     };
     for (uint32_t node = 0; node < nodes; node++) {
-        availability->unserved_ms[node] = -RECOVERY_MS;
+        availability->unserved_ms[node] = -BOUND_RECOVERY_MS;
         availability->losses[node] = sim_losses(sim, node);
     }
     keep_looking(availability);
@@ -320,10 +317,11 @@ availability_judge(struct availability *availability,
         return;
     look(availability);
     if (command->sent_ms <
-        availability->unserved_ms[command->node] + RECOVERY_MS)
+        availability->unserved_ms[command->node] + BOUND_RECOVERY_MS)
         return;
     /* A primary refuses writes until it has handed over. */
-    if (is_misconf && command->sent_ms < availability->filled_ms + RECOVERY_MS)
+    if (is_misconf &&
+        command->sent_ms < availability->filled_ms + BOUND_RECOVERY_MS)
         return;
     if (is_misconf && needs_resting_log(availability, command)) return;
     verdict_add(

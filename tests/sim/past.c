@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
+#include "sim/bounds.h"
 #include "sim/inside.h"
 
 #include <stdio.h>
@@ -15,7 +16,8 @@ enum {
     STEP_MS = 100,
     WAIT_MS = 180 * 1000,
     QUIET_LOOKS = 3,
-    FORK_MS = 4000, /* until both sides of a partition take sloppy writes */
+    FORK_MS = BOUND_SLOPPY_MS, /* until both sides of a partition take sloppy
+                                  writes */
     COUNTERS_MAX = 16,
     LINE_BYTES = 160,
     CALLER = CALL_CONNS - 1,

@@ -12,9 +12,10 @@
 #ifndef SIM_PROBES_H
 #define SIM_PROBES_H
 
+#include "sim/bounds.h"
 #include "sim/check.h"
 
-enum { PROBES_RECOVERY_MS = 7000 };
+enum { PROBES_RECOVERY_MS = BOUND_RECOVERY_MS + DEFAULT_SLOPPY_AFTER_MS };
 
 struct probes_config {
     struct sim *sim;

@@ -30,7 +30,9 @@
  */
 #include "cluster/member/inside.h"
 
-enum { LATE_MS = 1000, WITNESS_TIMEOUTS = 3, SMALL_RING = 16 };
+#include "base/timing.h"
+
+enum { WITNESS_TIMEOUTS = 3, SMALL_RING = 16 };
 
 static void
 set_suspect(struct members *members, struct member *member, int64_t at_ms)
@@ -231,7 +233,8 @@ detector_tick(struct members *members)
 {
     uint32_t i;
 
-    if (members->now_ms - members->ticked_ms > MEMBER_TICK_MS + LATE_MS)
+    if (members->now_ms - members->ticked_ms >
+        MEMBER_TICK_MS + DETECTOR_LATE_MS)
         members->grace_ms = members->now_ms;
     for (i = 1; i < members->number_end; i++) {
         if (members->now_ms - members->pulses[i].heard_ms <=

@@ -26,6 +26,7 @@
 #include "base/buf.h"
 #include "base/node_id.h"
 #include "base/rng.h"
+#include "base/timing.h"
 #include "bus/frame.h"
 #include "config/subnet.h"
 #include "ring/map.h"
@@ -38,8 +39,7 @@ enum {
     MEMBER_ADDRESS_MAX = 255, /* a host name or an IP address */
     MEMBER_SEEDS_MAX = 64,
     MEMBER_SEED_TABLE_MAX = 256, /* seeds plus the addresses of their names */
-    MEMBER_TICK_MS = 100,
-    MEMBER_GOSSIP_MS = 1000, /* a heartbeat, and three exchanges */
+    MEMBER_TICK_MS = LOOP_TICK_MS,
     MEMBER_SETTINGS_MAX = 64 * 1024,
     MEMBER_LOADED = 1000, /* the progress of a finished load */
 };

@@ -35,10 +35,11 @@
  */
 #include "cluster/member/inside.h"
 
+#include "base/timing.h"
+
 enum {
     STILL_MS = 1000,
     WINDOW_MS = 5 * 60 * 1000,
-    TERM_MS = 30 * 1000,
     LEVEL_MAX = 5, /* doublings of the term */
     FORGIVEN_MS = 60 * 60 * 1000,
 };
@@ -46,7 +47,7 @@ enum {
 static int64_t
 term_ms(const struct probation *probation)
 {
-    return (int64_t)TERM_MS << (probation->level - 1);
+    return (int64_t)PROBATION_TERM_MS << (probation->level - 1);
 }
 
 static bool

@@ -19,10 +19,8 @@
 #ifndef COORD_QUEUE_ABANDONED_H
 #define COORD_QUEUE_ABANDONED_H
 
+#include "base/timing.h"
 #include "coord/state.h"
-
-/* As long as Sentinel goes on naming a silent node. */
-enum { ABANDONED_AFTER_MS = 400 };
 
 static inline bool
 abandoned_is_old(const struct coord *coord, uint64_t began_us)

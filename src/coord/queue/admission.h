@@ -18,11 +18,11 @@
 #define COORD_QUEUE_ADMISSION_H
 
 #include "base/base.h"
+#include "base/timing.h"
 
 enum {
     ADMISSION_WINDOW_MIN = 128,
     ADMISSION_SHARE_MIN = 32,
-    ADMISSION_ROUND_TRIP_MAX_MS = 200, /* the most that elections support */
 };
 
 struct admission {

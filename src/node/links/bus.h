@@ -4,17 +4,13 @@
 #ifndef NODE_LINKS_BUS_H
 #define NODE_LINKS_BUS_H
 
+#include "base/timing.h"
 #include "node/links/dial_fault.h"
 #include "node/links/round_trips.h"
 #include "node/node.h"
 #include "node/time/time_host.h"
 
 enum {
-    BUS_CHECK_MS = 20,   /* between two looks at the links' silence */
-    BUS_DEAD_MS = 2000,  /* so long: dial anew */
-    BUS_BACKOFF_MS = 50, /* before the second dial; doubles up to */
-    BUS_BACKOFF_MAX_MS = 1000,
-    BUS_STALL_MS = 200,      /* this worker itself stood still: no verdicts */
     BUS_ALL_PEERS = 32,      /* in larger rings links are dialled on demand */
     BUS_KEPT_MAX = 1 << 20,  /* bytes of a message that waits for its link */
     BUS_GREETINGS_MAX = 128, /* accepted links that have proved nothing yet */

@@ -5,11 +5,9 @@
 #define NODE_TIME_RING_TIME_H
 
 #include "base/lock.h"
+#include "base/timing.h"
 #include "node/node.h"
 #include "node/time/ring_clock.h"
-
-/* A ceiling is saved at most this far ahead of the stamps' time. */
-enum { CEILING_AHEAD_MS = 3000 };
 
 #define RING_TIME_NONE INT64_MIN
 

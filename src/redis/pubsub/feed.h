@@ -18,12 +18,9 @@
 #define REDIS_PUBSUB_FEED_H
 
 #include "base/buf.h"
+#include "base/timing.h"
 
 enum {
-    FEED_HEARTBEAT_MS = 400,
-    /* Without data, or without an ACK, a feed is silent and finally ends. */
-    FEED_SILENCE_MS = 2000,
-    FEED_LEASE_MS = 30 * 1000,
     FEED_PACKET_BYTES = 64 * 1024,
     FEED_WINDOW_BYTES = 4 << 20, /* sent and not acknowledged */
 };

@@ -17,6 +17,7 @@
 #include "base/buf.h"
 #include "base/lock.h"
 #include "base/rng.h"
+#include "base/timing.h"
 #include "ring/slot.h"
 #include "storage/log/log.h"
 #include "storage/log/mark.h"
@@ -35,8 +36,6 @@ enum {
                         * again is for those that remove */
     TRIM_SHARE = 16,   /* on a full disk a new segment may lack this part */
     SYNC_EVERY_MS = 1000,
-    RETRY_MS = 500,     /* after the disk refused */
-    REST_MS = 5 * 1000, /* after it lost something, before all is rewritten */
     WAIT_MOST_MS = 60 * 1000,
     AHEAD_LEAST = 2,   /* spare segments: on a full disk cleaning needs one */
     AHEAD_MOST = 8,    /* where they are used up quickly */

@@ -450,7 +450,7 @@ retry_write(struct log *log, int64_t now_ms, struct log_task *task)
     struct segment *current = log->current;
 
     if (now_ms >= log->write_ms) {
-        log->write_ms = now_ms + RETRY_MS;
+        log->write_ms = now_ms + LOG_RETRY_MS;
         log->write_error = 0;
         if (current != NULL &&
             current->size - current->used >= PAGE + 2 * LOG_FRAME_BYTES) {
@@ -514,9 +514,9 @@ could_not_make(struct log *log, const struct log_task *task, int error,
                int64_t now_ms)
 {
     if (task->bytes > log->segment_bytes) {
-        log->make_large_ms = now_ms + RETRY_MS;
+        log->make_large_ms = now_ms + LOG_RETRY_MS;
         log->large_error = error;
-        log->large_ms = now_ms + REST_MS;
+        log->large_ms = now_ms + LOG_REST_MS;
         log->wanted = 0;
         if (!log_is_missing(log)) return;
         atomic_store(&log->error, error);
@@ -533,7 +533,7 @@ could_not_make(struct log *log, const struct log_task *task, int error,
     log->is_tight = !log->is_tight && log_is_replaceable(log);
     if (log->is_tight) return;
     if (log_is_replaceable(log)) log->freed = 0;
-    log->make_ms = now_ms + RETRY_MS;
+    log->make_ms = now_ms + LOG_RETRY_MS;
     log->has_failed_make = true;
     atomic_store(&log->error, error);
 }
@@ -588,8 +588,8 @@ lost(struct log *log, struct segment *segment, int error, int64_t now_ms)
     /* what a rewrite has written, or left as it was, may be lost, too */
     log->rewrite_from = log->rewrite_next = 0;
     log->stats.is_rewriting = false;
-    log->rest_ms = now_ms + REST_MS;
-    log->sync_ms = now_ms + RETRY_MS;
+    log->rest_ms = now_ms + LOG_REST_MS;
+    log->sync_ms = now_ms + LOG_RETRY_MS;
     if (segment->id < log->link_below) end_snapshot(log, error);
     if (segment->state == CURRENT) (void)log_switch(log, 0);
 }
@@ -625,7 +625,7 @@ removed(struct log *log, uint32_t at, int error, int64_t now_ms)
     struct segment *segment = log->segments[at];
 
     if (segment->state == OLD && error != 0 && error != ENOENT) {
-        log->remove_ms = now_ms + RETRY_MS;
+        log->remove_ms = now_ms + LOG_RETRY_MS;
         return;
     }
     free_some(log, segment->size);

@@ -6,6 +6,7 @@
 
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
+#include "sim/bounds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@ enum {
     DC2 = 0x2a,
     WAN_MS = 80, /* a round trip; jitter adds up to half */
     FAILOVER_MS = 5000,
-    SLOPPY_MS = 4000, /* sloppy-after-ms, and the time to notice a loss */
+    SLOPPY_MS = BOUND_SLOPPY_MS,
     DETECTED_MS = 8000,
 };
 

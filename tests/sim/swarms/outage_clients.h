@@ -21,9 +21,13 @@
 #ifndef SIM_OUTAGE_CLIENTS_H
 #define SIM_OUTAGE_CLIENTS_H
 
+#include "sim/bounds.h"
 #include "sim/ordered_world.h"
 
-enum { OUTAGE_SLOPPY_MS = 4000, OUTAGE_RECOVERY_MS = 4000 };
+enum {
+    OUTAGE_SLOPPY_MS = BOUND_SLOPPY_MS,
+    OUTAGE_RECOVERY_MS = BOUND_RECOVERY_MS
+};
 
 struct outage {
     int64_t start_ms;

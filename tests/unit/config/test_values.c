@@ -1,4 +1,5 @@
 #include "base/err.h"
+#include "base/timing.h"
 #include "config/inside.h"
 #include "config/settings.h"
 #include "ring/map.h"
@@ -549,4 +550,19 @@ CASE(values, replicas_are_refused_and_accepted_as_the_ring_reads_them)
             "'%s'", texts[i]);
         settings_free(settings);
     }
+}
+
+CASE(values, the_protocols_assume_the_directives_defaults)
+{
+    struct settings *all = settings_new();
+
+    cr_expect(eq(i64, settings_int(all, SETTING_QUORUM_TIMEOUT_MS),
+                 DEFAULT_QUORUM_TIMEOUT_MS));
+    cr_expect(eq(i64, settings_int(all, SETTING_SLOPPY_AFTER_MS),
+                 DEFAULT_SLOPPY_AFTER_MS));
+    cr_expect(eq(i64, settings_int(all, SETTING_NODE_TIMEOUT_MS),
+                 DEFAULT_NODE_TIMEOUT_MS));
+    cr_expect(eq(i64, settings_int(all, SETTING_READ_LEASE_MS),
+                 DEFAULT_READ_LEASE_MS));
+    settings_free(all);
 }

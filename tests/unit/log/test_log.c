@@ -601,7 +601,7 @@ CASE(log, what_a_failed_sync_has_lost_counts_when_all_is_written_anew)
     cr_expect(log_has_lost(world.log) && !log_may_write(world.log));
     cr_expect(log_synced(world.log) == before);
     cr_expect(not(log_needs_rewrite(world.log))); /* the disk may rest first */
-    world.now_ms += REST_MS;
+    world.now_ms += LOG_REST_MS;
     (void)work(&world);
     cr_expect(log_needs_rewrite(world.log));
     rewrite(&world, 4);
@@ -641,7 +641,7 @@ CASE(log, a_rewrite_that_was_lost_in_part_does_not_count)
     (void)work(&world);
     world.disk->errors[LOG_TASK_SYNC] = 0;
     log_rewrite_end(world.log);
-    world.now_ms += REST_MS;
+    world.now_ms += LOG_REST_MS;
     (void)work(&world);
     cr_expect(log_synced(world.log) < lost && log_needs_rewrite(world.log));
     cr_expect(world.disk->done[LOG_TASK_REMOVE] == 0);

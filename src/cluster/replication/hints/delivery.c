@@ -1,6 +1,7 @@
 #include "cluster/replication/hints/delivery.h"
 
 #include "base/memory.h"
+#include "base/timing.h"
 
 /* The state of a slot is 0, UNDELIVERED or a term, and perhaps FRESH. */
 #define UNDELIVERED UINT64_C(1)
@@ -9,7 +10,6 @@
 
 enum {
     SURVEY_MS = 20,
-    SILENT_MS = 3000, /* without an answer, until a pass starts again */
     SILENCES_MAX = 6,
     FULL_MS = 1000, /* before a target without space is tried again */
     BATCH_BYTES = 128 * 1024,
@@ -72,7 +72,7 @@ static int64_t
 silent_ms(const struct delivery *delivery)
 {
     return delivery->host->silent_ms != 0 ? delivery->host->silent_ms
-                                          : SILENT_MS;
+                                          : HANDOFF_SILENT_MS;
 }
 
 static uint32_t

@@ -1,6 +1,7 @@
 #include "cluster/replication/host/handover.h"
 
 #include "base/memory.h"
+#include "base/timing.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/check.h"
 #include "cluster/replication/host/guard.h"
@@ -8,10 +9,6 @@
 #include "cluster/replication/host/recovered.h"
 #include "cluster/replication/host/transactions.h"
 #include "cluster/replication/log/pin.h"
-
-/* How long a whole copy waits for a seal that others have already built on.
- * This only saves a repair. */
-enum { SEAL_WAIT_MS = 500 };
 
 /* ---- Generations ---- */
 

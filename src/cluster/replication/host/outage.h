@@ -13,10 +13,7 @@
 #define CLUSTER_REPLICATION_HOST_OUTAGE_H
 
 #include "base/base.h"
-
-/* Without a quorum for this long, a member announces that it acts for the set.
- * An election takes less, and so does the longest read lease. */
-enum { ACTING_AFTER_MS = 300 };
+#include "base/timing.h"
 
 /* All zero for a set that has always had its quorum. */
 struct outage {

@@ -6,6 +6,7 @@
 #include "cluster/replication/host/read_leases.h"
 
 #include "base/memory.h"
+#include "base/timing.h"
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/check.h"
 #include "cluster/replication/host/durable.h"
@@ -13,16 +14,11 @@
 #include "cluster/replication/repair/changes.h"
 
 enum {
-    RENEWALS = 4,   /* in the length of a lease */
-    TICK_MS = 25,   /* at most, while any lease is in use */
-    IDLE_MS = 2000, /* without reads; then the lease is released */
+    RENEWALS = 4, /* in the length of a lease */
     READ_CREDIT = 2,
     CREDIT_TO_ASK = 4 * READ_CREDIT,
     CREDIT_MAX = 128,
 };
-
-_Static_assert(RSET_LEASE_MAX_MS * 9 / 8 < (int)ACTING_AFTER_MS,
-               "provisional writes do not wait for holders");
 
 void
 read_leases_init(struct sets *sets)
@@ -117,7 +113,7 @@ read_leases_publish(struct local_set *local)
     struct shown_lease *shown = read_leases_of(local->sets, local->set->id);
     struct rset_lease lease = rset_lease(local->log);
 
-    schedule(local->sets, TICK_MS);
+    schedule(local->sets, LEASE_TICK_MS);
     if (lease.until_ms == 0 || needs_lock(local, &lease)) {
         withdraw(local);
         return;
@@ -189,7 +185,7 @@ read_leases_use(struct local_set *local, uint32_t copies, uint32_t count)
     demand->copies = copies;
     demand->r = sets->config.view->read_quorum;
     demand->index = rset_last_index(local->log);
-    schedule(sets, TICK_MS);
+    schedule(sets, LEASE_TICK_MS);
     return false;
 }
 
@@ -219,7 +215,7 @@ renew(struct local_set *local, uint32_t length_ms)
 
     update_credit(local);
     is_over = length_ms == 0 || !is_present(local) ||
-              sets->time.now_ms - demand->read_ms > IDLE_MS ||
+              sets->time.now_ms - demand->read_ms > LEASE_IDLE_MS ||
               demand->r != sets->config.view->read_quorum;
     if (is_over) demand->credit = 0;
     demand->is_asking = demand->credit >= (was_asking ? 1 : CREDIT_TO_ASK);

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/timing.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/anti_entropy.h"
 #include "cluster/replication/host/calm.h"
@@ -32,8 +33,7 @@
 #include "storage/store/eviction/overhead.h"
 
 enum {
-    WATCH_MS = 3,   /* a waiting worker checks whether a channel is held up */
-    MUTE_MS = 2000, /* for a checkpoint, before the others stop waiting */
+    WATCH_MS = 3, /* a waiting worker checks whether a channel is held up */
 };
 
 static void
@@ -321,9 +321,10 @@ follow_log(struct sets *sets)
     find_needed_disk(sets);
     if (durable_poll(sets)) guard_note_progress(sets);
     end_needless_wait(sets);
-    directory_set_mute(
-        sets, durable_is_saving(sets) && sets->durable->barrier != 0 &&
-                  sets->time.now_ms - sets->durable->barrier_ms > MUTE_MS);
+    directory_set_mute(sets, durable_is_saving(sets) &&
+                                 sets->durable->barrier != 0 &&
+                                 sets->time.now_ms - sets->durable->barrier_ms >
+                                     CHECKPOINT_MUTE_MS);
     if (sets->has_saved_run || sets->self == RING_NOBODY ||
         durable_is_saving(sets))
         return;

@@ -4,11 +4,11 @@
  */
 #include "cluster/replication/log/state.h"
 
+#include "base/timing.h"
+
 enum {
-    STALL_TICKS = 5,
     /* A copy that serves no reads can wait for a feeder's slow disk. */
     REPAIR_STALL_TICKS = 50,
-    SHUN_TICKS = 100,
 };
 
 /* ---- The primary ---- */
@@ -204,7 +204,7 @@ watch_feeder(struct rset *set)
 {
     const struct set_status *own = set->own, *primary = distant_primary(set);
     uint32_t patience =
-        set_status_is_whole(own) ? STALL_TICKS : REPAIR_STALL_TICKS;
+        set_status_is_whole(own) ? FEEDER_STALL_TICKS : REPAIR_STALL_TICKS;
 
     if (primary == NULL || own->feeder == 0 || set->is_receiving ||
         !set_is_fed_by(set, own->feeder - 1U) ||
@@ -213,7 +213,7 @@ watch_feeder(struct rset *set)
         set->feed.stall_ticks = 0;
     } else if (++set->feed.stall_ticks > patience) {
         set->feed.shunned |= 1U << (own->feeder - 1);
-        set->feed.shun_ticks = SHUN_TICKS;
+        set->feed.shun_ticks = FEEDER_SHUN_TICKS;
     }
 }
 

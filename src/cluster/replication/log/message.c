@@ -1,5 +1,7 @@
 #include "cluster/replication/log/message.h"
 
+#include "base/timing.h"
+
 enum {
     MAY_HAVE_LOST = 1,
     IS_REPAIRING = 2,

@@ -312,8 +312,6 @@ bool rset_poll_read(struct rset *set, struct rset_read *read,
 
 /* ---- Read leases ---- */
 
-enum { RSET_LEASE_MAX_MS = 250 };
-
 struct rset_lease {
     int64_t until_ms; /* a read that arrived before then needs no round */
     uint64_t commit;

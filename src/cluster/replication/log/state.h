@@ -4,6 +4,7 @@
 #ifndef CLUSTER_REPLICATION_LOG_STATE_H
 #define CLUSTER_REPLICATION_LOG_STATE_H
 
+#include "base/timing.h"
 #include "cluster/replication/log/check.h"
 #include "cluster/replication/log/sessions.h"
 
@@ -82,9 +83,6 @@ struct set_owner {
     uint64_t grant; /* the last request of this run that we have granted */
     uint64_t answered_tenure; /* so that a refusal is explained only once */
 };
-
-/* A follower that lacks what had committed so many ticks ago is far behind. */
-enum { SET_BEHIND_TICKS = 6 };
 
 struct rset {
     struct rset_options options;

@@ -5,11 +5,13 @@
  */
 #include "cluster/replication/log/state.h"
 
+#include "base/timing.h"
+
 enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
 enum { SHORT_BYTES = 2048 }; /* a longer entry is not worth copying again */
 enum { BATCH_BYTES = 8192 };
-/* How long a commit may wait for one repair, to keep another copy whole. */
-enum { PATIENCE_TICKS = 4, OVERSIZED_PATIENCE_TICKS = 100 };
+/* Added to REPAIR_PATIENCE_TICKS after an entry that omits its changes. */
+enum { OVERSIZED_PATIENCE_TICKS = 100 };
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
@@ -46,8 +48,8 @@ set_stream_tick(struct rset *set)
         if (set->own->role == SET_PRIMARY ? !needs_repair(set, &owner->status)
                                           : !owner->status.is_repairing) {
             owner->repair_ticks = 0;
-        } else if (owner->repair_ticks < PATIENCE_TICKS &&
-                   ++owner->repair_ticks == PATIENCE_TICKS) {
+        } else if (owner->repair_ticks < REPAIR_PATIENCE_TICKS &&
+                   ++owner->repair_ticks == REPAIR_PATIENCE_TICKS) {
             set_peers_changed(set);
         }
     }
@@ -69,7 +71,7 @@ static bool
 has_long_repair(const struct set_owner *owner)
 {
     return owner->status.position.tenure == 0 ||
-           owner->repair_ticks == PATIENCE_TICKS;
+           owner->repair_ticks == REPAIR_PATIENCE_TICKS;
 }
 
 /* Return true if `other` should be relied on for a commit before `follower` is

@@ -15,6 +15,7 @@
 
 #include "base/chain.h"
 #include "base/lock.h"
+#include "base/timing.h"
 #include "system/os/loop/bulk_budget.h"
 #include "system/os/loop/inbox.h"
 #include "system/os/loop/loop.h"
@@ -40,10 +41,9 @@ enum {
     LOOP_TLS_OFFER_MS = 500,      /* between offers on a plain link */
     LOOP_PLAIN_MS = 3000,         /* until it is closed, if TLS is required */
     LOOP_KEEPALIVE_S = 300,       /* until loops_keepalive says otherwise */
-    LOOP_TICK_MS = 100,
-    LOOP_LOST_MS = 10 * 1000, /* for the commands of a lost connection */
-    LOOP_FLUSH_MS = 2000,     /* how long a stop waits for slow readers */
-    LOOP_COMPLAINT_MS = 5000, /* between two lines about the same trouble */
+    LOOP_LOST_MS = 10 * 1000,     /* for the commands of a lost connection */
+    LOOP_FLUSH_MS = 2000,         /* how long a stop waits for slow readers */
+    LOOP_COMPLAINT_MS = 5000,     /* between two lines about the same trouble */
 };
 
 enum source_type {

@@ -1,5 +1,6 @@
 #include "cluster/replication/host/forks/forks.h"
 
+#include "base/timing.h"
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/forks/check.h"
@@ -15,8 +16,6 @@
 #include "storage/store/merge/receipts.h"
 #include "storage/store/merge/traces.h"
 #include "storage/store/moving.h"
-
-enum { ANSWER_MS = 3000 }; /* then the sender has started again */
 
 struct waiting_answer {
     struct cells_message question; /* without its cells */
@@ -82,7 +81,7 @@ answer_later(struct sets *sets, uint16_t node,
         .locked = locked,
         .node = node,
         .log_position = forks_log_position(sets),
-        .until_ms = sets->time.now_ms + ANSWER_MS,
+        .until_ms = sets->time.now_ms + HANDOFF_ANSWER_MS,
     };
 
     answer.question.cells = bytes_of(NULL, 0);

@@ -20,6 +20,7 @@
 #include "node/overfull.h"
 #include "node/services/autoscale/scaler.h"
 #include "node/services/settings/agreed.h"
+#include "node/services/settings/floor.h"
 #include "node/services/settings/pinned.h"
 #include "node/services/settings/primaries.h"
 #include "node/services/settings/quorums.h"
@@ -156,7 +157,7 @@ set_purge_bound(struct worker *worker)
     }
     ring_leave(worker);
     ring->sets_committed_through.bits = bound;
-    if (cmd_has_level(&ring->node->shared, FEATURE_LEVEL_FLOOR))
+    if (!floor_is_awaited(ring))
         folding_set_bounds(ring->node->shared.store, (struct stamp){bound},
                            worker->env->wall_ms);
     /* Each set's own horizon decides. */

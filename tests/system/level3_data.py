@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from harness import TIMEOUT, lasting_ring, pairs, wait_for
-from releases import LIBRARY, STRINGS, level
+from releases import FLOOR_LEVEL, LIBRARY, STRINGS, level
 from sample_data import FAR_MS, change, dump, fill
 from test_log_loss import write_history
 
@@ -65,7 +65,7 @@ def check_all(nodes, commit, collections):
         assert node.call("PEXPIRETIME", "key1") == FAR_MS
         assert node.client(db=3).get("other") == "database"
         assert client.get("counter") == str(10 * len(nodes))
-        assert level(node) == 4
+        assert level(node) == FLOOR_LEVEL
         if commit != FIRST:
             assert dump(client) == collections
             reader = node.client(username="reader", password="secret")

@@ -18,6 +18,18 @@ def check_data(nodes):
         stopped_rings_data.check(node, unpacked("stopped-rings") / TOO_OLD)
 
 
+def await_stalled_raise(node):
+    wait_for(lambda: ADVICE in node.log(), "the advice")
+    wait_for(lambda: "DOWN" in str(node.call("KULA.NODES")).upper(),
+             "a member to be DOWN")
+
+
+def force_the_raise(node):
+    await_stalled_raise(node)
+    forced = node.ctl("upgrade", "finalize", "--force", "--yes")
+    assert forced.returncode == 0, forced.stdout + forced.stderr
+
+
 @pytest.fixture
 def waiting_ring(make_ring):
     """Two of the three members run, and have said what they wait for."""
@@ -25,9 +37,7 @@ def waiting_ring(make_ring):
     for node in restore_ring(ring, "stopped-rings", TOO_OLD)[:2]:
         node.start(wait=False)
     for node in ring[:2]:
-        wait_for(lambda: ADVICE in node.log(), "the advice")
-    wait_for(lambda: "DOWN" in str(ring[0].call("KULA.NODES")).upper(),
-             "the member to be DOWN")
+        await_stalled_raise(node)
     for node in ring[:2]:
         assert level(node) < FLOOR_LEVEL
         for command in ("GET", "counter"), ("INCR", "counter"):
@@ -46,8 +56,7 @@ def test_the_raise_waits_for_a_member_that_is_down(waiting_ring):
 def test_a_forced_raise_stops_at_the_floor(waiting_ring):
     ring = waiting_ring
     assert ring[0].ctl("upgrade", "finalize", "--yes").returncode == 8
-    forced = ring[0].ctl("upgrade", "finalize", "--force", "--yes")
-    assert forced.returncode == 0, forced.stdout + forced.stderr
+    force_the_raise(ring[0])
     check_data(ring[:2])
     check_data(ring.start())
     finalize(ring)
@@ -70,7 +79,9 @@ def test_a_node_that_meets_an_older_release_exits(make_ring, is_member):
     assert node.start(wait=False).process.wait(TIMEOUT) == 1
     assert "upgrade the ring to 1.0 first" in node.log()
 
-    # The attempt has left the ring and the directory fit for that release.
+    # The ring, and a member's directory, still suit the older release.
     node.server = old
-    assert all(level(each) < FLOOR_LEVEL for each in ring.start())
-    assert node.call("GET", "key") == "value"
+    del ring.nodes[3:]
+    for member in ring.start():
+        assert level(member) < FLOOR_LEVEL
+        assert member.call("GET", "key") == "value"

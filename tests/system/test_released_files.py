@@ -19,6 +19,7 @@ from level4_data import (HINTED, check_keys, check_rules,
 from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
 from releases import (FLOOR_LEVEL, HIGHEST_LEVEL, finalize, level, restore,
                       restore_ring, unpacked)
+from test_level_floor import force_the_raise
 from test_placement import await_one_set_each, change, set_sizes
 from test_search_definitions import has_search, set_search, without_bus
 
@@ -120,8 +121,7 @@ def test_ring_whose_rule_was_ending_in_slices(make_ring, old):
     # The slices wait for the last node, and only its file has the policy.
     for node in ring[:3]:
         node.start(wait=False)
-    wait_for(lambda: ring[0].ctl("upgrade", "finalize", "--force",
-                                 "--yes").returncode == 0, "the forced raise")
+    force_the_raise(ring[0])
     wait_for(lambda: ring[0].call("MGET", *level6_data.RULED))
     level6_data.check_spreading_keys(ring[0])
     spread = level6_data.count_spread(ring[0])

@@ -193,6 +193,7 @@ def test_forward_back_and_forward_under_load(old_ring, old, appendonly):
     require("npm")
     ring = old_ring(5, "--appendonly", appendonly)
     write_rules(ring[0])
+    write_keys(ring)
     go_forward_back_and_forward(ring, old)
 
 

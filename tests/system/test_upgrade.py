@@ -14,6 +14,7 @@ from level3_data import (FIRST, LOGGED, LONG_STRINGS, SECOND, STOPS, check_all,
                          kill)
 from releases import FLOOR_LEVEL, finalize, level, restore, restore_ring
 from sample_data import change, dump, fill
+from test_level_floor import force_the_raise
 from test_log_loss import EXPECTED, contents, corrupt
 from test_requirepass import call, expect, set_password
 
@@ -127,6 +128,7 @@ def test_interrupted_upgrade(make_ring, collections):
     assert (ring[0].dir / "kula.upgrade").exists()
     for node in ring[:2]:
         node.start(wait=False)
+    force_the_raise(ring[0])
     wait_for(lambda: ring[0].info()["replica_sets"] > 0, "the first sets")
     kill(ring[:2])
     check_all(finish(ring), SECOND, collections)

@@ -93,9 +93,9 @@ def level(node):
     return pairs(node.call("KULA.FEATURE"))["level"]
 
 
-def finalize(nodes, before=FLOOR_LEVEL):
-    """Raise the feature level, which must still be `before`."""
-    assert {level(node) for node in nodes} == {before}
+def finalize(nodes):
+    """Raise the feature level, which must still be the floor."""
+    assert {level(node) for node in nodes} == {FLOOR_LEVEL}
     result = nodes[0].ctl("upgrade", "finalize", "--yes")
     assert result.returncode == 0, result.stdout + result.stderr
     assert {level(node) for node in nodes} == {HIGHEST_LEVEL}

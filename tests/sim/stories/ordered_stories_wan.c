@@ -512,12 +512,15 @@ CASE(wan, a_failed_feeder_is_logged_once_with_the_reason)
                        is_slow ? "it has stalled" : "it is unreachable");
         feeder_lines[0] = '\0';
         sim_sets(sim, fed)->config.log = keep_feeder_line;
-        /* Links that get slower in steps stay alive. */
-        for (int64_t ms = 50; is_slow && ms <= 1000; ms += 25) {
-            delay_all_but(fed, ms);
-            (void)sim_run_for(sim, 200);
+        if (is_slow) {
+            /* With these timeouts, a link that takes a second is not silent. */
+            SAYS(sim, 0, "CONFIG SET node-timeout-ms 18000", OK);
+            sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "6000");
+            (void)sim_run_for(sim, 3000);
+            delay_all_but(fed, 1000);
+        } else {
+            sim_crash(sim, feeder, false);
         }
-        if (!is_slow) sim_crash(sim, feeder, false);
         SAYS(sim, 0, "SET k 1", OK);
         (void)sim_run_for(sim, 3000);
         cr_assert(strcmp(feeder_lines, expected) == 0, "%s", feeder_lines);

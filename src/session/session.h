@@ -162,6 +162,8 @@ session_out_limit(const struct session *session, const struct cmd_env *env)
 
 /* One value less is being read for it; true: that was the last. */
 bool session_fetched(struct session *session);
+/* Send the first bytes of `held`, though the client goes on waiting. */
+void session_release(struct session *session, struct cmd_env *env, size_t size);
 /* An unfinished command (CLIENT_WAITING) is done: `text` is its reply. */
 void session_finish(struct session *session, struct cmd_env *env,
                     struct bytes text);

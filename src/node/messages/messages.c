@@ -121,8 +121,14 @@ messages_confirm(struct cmd_call *call)
     ticket = hub_ticket(hub_of(worker), worker->index);
     if (ticket == 0) return;
     subscriber = subscriber_of(call->env, call->client);
+    /* A client that keeps subscribing must still get its earlier replies. */
+    if (call->client->flags & CLIENT_CONFIRMING) {
+        if (subscriber->later_ticket == 0)
+            subscriber->later_at = session_of_call(call)->held.used;
+        subscriber->later_ticket = ticket;
+        return;
+    }
     subscriber->ticket = ticket;
-    chain_remove(&subscriber->in_confirming);
     chain_append(&worker->messages.confirming, &subscriber->in_confirming);
     call->client->flags |= CLIENT_WAITING | CLIENT_CONFIRMING;
 }
@@ -141,13 +147,19 @@ finish_confirmed(struct worker *worker, uint64_t confirmed)
                               .number = one->client->id,
                               .client = one->redirect};
 
-        if (one->ticket > confirmed) return;
-        chain_remove(link);
+        if (one->ticket > confirmed) continue;
         /* The feed to the target's node may have opened only now. */
         if (one->redirect != 0 && one->ticket == one->tracking_since)
             (void)hub_notify(hub_of(worker), &attach);
-        session->client.flags &= ~(uint32_t)CLIENT_CONFIRMING;
-        session_finish(session, worker->env, bytes_of(NULL, 0));
+        if (one->later_ticket > confirmed) {
+            one->ticket = one->later_ticket;
+            session_release(session, worker->env, one->later_at);
+        } else {
+            chain_remove(link);
+            session->client.flags &= ~(uint32_t)CLIENT_CONFIRMING;
+            session_finish(session, worker->env, bytes_of(NULL, 0));
+        }
+        one->later_ticket = 0;
         worker_wake(worker, session);
     }
 }

@@ -27,6 +27,10 @@ struct subscriber {
     /* While a reply waits for other nodes; node/messages/messages.c. */
     struct chain in_confirming;
     uint64_t ticket;
+    /* Of the last subscription that has run ahead of that reply, or 0. The held
+     * output from `later_at` on waits for this one. */
+    uint64_t later_ticket;
+    size_t later_at;
     /* Its own messages, and how its output waits for them. */
     struct hub_receipt receipt;
     enum hub_wait wait;

@@ -79,6 +79,51 @@ CASE(pubsub, confirmation_waits_for_a_slow_node_and_precedes_messages)
     sim_free(sim);
 }
 
+/* So Celery waits for one result after another, without reading the replies. */
+CASE(pubsub, a_subscription_does_not_wait_for_the_reply_to_an_earlier_one)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 2);
+    struct peer *peer = subscriber(sim, 0, "SUBSCRIBE first");
+
+    sim_slow(sim, 0, 4, 100);
+    peer_send(peer, "UNSUBSCRIBE first");
+    (void)sim_run_for(sim, 10);
+    peer_send(peer, "SUBSCRIBE second");
+    (void)sim_run_for(sim, 10);
+    peer_send(peer, "PING");
+    (void)sim_run_for(sim, 10);
+    peer_send(peer, "SUBSCRIBE third");
+    SAYS(sim, 1, "PUBLISH second result", ":1\r\n");
+    cr_assert(eq(str, peer_next(peer, 10), ""));
+    HEARS(peer, "unsubscribe first 0");
+    HEARS(peer, "subscribe second 1");
+    SAYS(sim, 4, "PUBSUB NUMSUB second", "*2\r\n$6\r\nsecond\r\n:1\r\n");
+    HEARS(peer, "message second result");
+    HEARS(peer, "pong ");
+    HEARS(peer, "subscribe third 2");
+    peer_close(peer);
+    sim_free(sim);
+}
+
+CASE(pubsub, a_client_that_keeps_subscribing_gets_its_replies)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 2);
+    struct peer *peer = subscriber(sim, 0, "SUBSCRIBE first");
+    uint32_t heard = 0;
+
+    sim_slow(sim, 0, 4, 20);
+    for (uint32_t i = 0; i < 100; i++) {
+        peer_send(peer, "SUBSCRIBE channel%u", i);
+        (void)sim_run_for(sim, 5);
+        while (peer_next(peer, 1)[0] != '\0')
+            heard++;
+    }
+    cr_assert(heard >= 70, "%u", heard);
+    cr_assert(eq(u32, heard + drain(peer), 100));
+    peer_close(peer);
+    sim_free(sim);
+}
+
 CASE(pubsub, a_silent_node_delays_a_subscription_only_briefly)
 {
     struct sim *sim = five_nodes(&SLOPPY, 3);

@@ -449,7 +449,7 @@ def test_a_node_that_freezes_during_a_cards_request(make_node, page):
 
     # Nor do old figures pass for current if no request fails.
     page.run("window.fetch = () => new Promise(() => {})")
-    page.wait_text("#verdict", "Node unreachable")
+    page.wait_text("#verdict", "No data")
 
 
 def test_figures_agree_with_the_commands(make_ring, page):

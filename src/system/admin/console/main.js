@@ -159,7 +159,7 @@ function showConnection(error) {
 function checkAge() {
     if (trouble || !updatedAt || document.hidden) return;
     if (Date.now() - updatedAt > AGE_MAX_MS) {
-        showConnection(new ApiError("no answer", 0));
+        showConnection(new Error("the node has not answered yet"));
     }
 }
 

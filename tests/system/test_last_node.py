@@ -11,7 +11,7 @@ from production_ring import production_ring
 
 
 def django_cache(ring):
-    """Return django-redis, connected as in applications.md."""
+    """Return django-redis, connected through Sentinel with TLS."""
     settings = pytest.importorskip("django.conf").settings
     if not settings.configured:
         settings.configure(DJANGO_REDIS_CONNECTION_FACTORY="django_redis.pool."

@@ -52,4 +52,32 @@ ascii_hex_value(char c)
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
+/* Write two lower-case digits for each byte, without a terminator. */
+static inline void
+ascii_write_hex(char *out, const void *data, size_t size)
+{
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *bytes = data;
+
+    for (size_t i = 0; i < size; i++) {
+        out[2 * i] = digits[bytes[i] >> 4];
+        out[2 * i + 1] = digits[bytes[i] & 15];
+    }
+}
+
+/* Decode `size` bytes. Return false at the first character that is no digit,
+ * which may be the text's terminator. */
+static inline bool
+ascii_read_hex(void *out, const char *text, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        int high = ascii_hex_value(text[2 * i]);
+        int low = high < 0 ? -1 : ascii_hex_value(text[2 * i + 1]);
+
+        if (low < 0) return false;
+        ((uint8_t *)out)[i] = (uint8_t)(high << 4 | low);
+    }
+    return true;
+}
+
 #endif

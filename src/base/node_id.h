@@ -6,6 +6,7 @@
 #ifndef BASE_NODE_ID_H
 #define BASE_NODE_ID_H
 
+#include "base/ascii.h"
 #include "base/base.h"
 
 #include <string.h>
@@ -31,13 +32,7 @@ node_id_equal(const struct node_id *a, const struct node_id *b)
 static inline void
 node_id_hex(const struct node_id *id, char out[NODE_ID_HEX])
 {
-    static const char digits[] = "0123456789abcdef";
-    uint32_t i;
-
-    for (i = 0; i < NODE_ID_BYTES; i++) {
-        out[2 * i] = digits[id->bytes[i] >> 4];
-        out[2 * i + 1] = digits[id->bytes[i] & 15];
-    }
+    ascii_write_hex(out, id->bytes, NODE_ID_BYTES);
     out[NODE_ID_HEX - 1] = '\0';
 }
 

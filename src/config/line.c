@@ -29,10 +29,9 @@ take_escape(struct splitter *split)
     const char *c = split->line.data + split->at;
     size_t left = split->line.size - split->at;
 
-    if (left >= 3 && c[0] == 'x' && ascii_hex_value(c[1]) >= 0 &&
-        ascii_hex_value(c[2]) >= 0) {
-        split->out[split->used++] =
-            (char)(ascii_hex_value(c[1]) * 16 + ascii_hex_value(c[2]));
+    if (left >= 3 && c[0] == 'x' &&
+        ascii_read_hex(split->out + split->used, c + 1, 1)) {
+        split->used++;
         split->at += 3;
         return;
     }

@@ -188,8 +188,8 @@ summarize(struct ring_file *file)
     buf_must_printf(&text, "%" PRIu64 "\n", file->serial);
     buf_must_add(&text, file->pem.data, file->pem.used);
     (void)SHA256((const unsigned char *)text.data, text.used, hash);
-    for (size_t i = 0; i < RING_FILE_DIGEST_ROOM / 2; i++)
-        (void)snprintf(file->digest + 2 * i, 3, "%02x", hash[i]);
+    ascii_write_hex(file->digest, hash, RING_FILE_DIGEST_ROOM / 2);
+    file->digest[RING_FILE_DIGEST_ROOM - 1] = '\0';
     buf_deinit(&text);
 }
 

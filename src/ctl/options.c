@@ -45,10 +45,8 @@ set_part(char **text, const char *data, size_t size)
     out = *text;
     for (i = 0; i < size; i++) {
         if (data[i] == '%' && i + 2 < size &&
-            ascii_hex_value(data[i + 1]) >= 0 &&
-            ascii_hex_value(data[i + 2]) >= 0) {
-            out[used++] = (char)(ascii_hex_value(data[i + 1]) * 16 +
-                                 ascii_hex_value(data[i + 2]));
+            ascii_read_hex(out + used, data + i + 1, 1)) {
+            used++;
             i += 2;
         } else {
             out[used++] = data[i];

@@ -1,5 +1,6 @@
 #include "ctl/setup/password.h"
 
+#include "base/ascii.h"
 #include "base/compare.h"
 #include "base/memory.h"
 #include "config/line.h"
@@ -8,13 +9,6 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-static void
-put_hex(const unsigned char *data, size_t size, char *out)
-{
-    for (size_t i = 0; i < size; i++)
-        (void)snprintf(out + 2 * i, 3, "%02x", data[i]);
-}
-
 void
 password_new(char out[PASSWORD_ROOM])
 {
@@ -22,7 +16,8 @@ password_new(char out[PASSWORD_ROOM])
     int result = getentropy(random, sizeof(random));
 
     ASSERT(result == 0);
-    put_hex(random, sizeof(random), out);
+    ascii_write_hex(out, random, sizeof(random));
+    out[2 * sizeof(random)] = '\0';
 }
 
 void
@@ -32,7 +27,8 @@ password_rule(struct bytes password, char out[PASSWORD_RULE_ROOM])
 
     (void)SHA256((const unsigned char *)password.data, password.size, hash);
     out[0] = '#';
-    put_hex(hash, sizeof(hash), out + 1);
+    ascii_write_hex(out + 1, hash, sizeof(hash));
+    out[1 + 2 * sizeof(hash)] = '\0';
 }
 
 /* Walks over the words of a line, so that an edit keeps the rest as typed. */

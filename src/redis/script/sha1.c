@@ -1,5 +1,7 @@
 #include "redis/script/sha1.h"
 
+#include "base/ascii.h"
+
 /* The 1.1 interface only computes. Its successor looks up a provider on each
  * call, which takes longer than hashing a short script. */
 #define OPENSSL_API_COMPAT 10101
@@ -8,19 +10,14 @@
 struct sha1
 sha1_of(struct bytes data)
 {
-    static const char digits[] = "0123456789abcdef";
     unsigned char digest[SHA_DIGEST_LENGTH];
     struct sha1 sha1 = {{0}};
     SHA_CTX context;
-    size_t i;
 
     (void)SHA1_Init(&context);
     (void)SHA1_Update(&context, data.data, data.size);
     (void)SHA1_Final(digest, &context);
-    for (i = 0; i < sizeof(digest); i++) {
-        sha1.digits[2 * i] = digits[digest[i] >> 4];
-        sha1.digits[2 * i + 1] = digits[digest[i] & 15];
-    }
+    ascii_write_hex(sha1.digits, digest, sizeof(digest));
     return sha1;
 }
 

@@ -1,5 +1,6 @@
 #include "system/server/identity.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/feature_level.h"
@@ -31,11 +32,10 @@ fail(char why[256], const char *step, int code)
 static void
 add_hex(struct buf *out, const char *name, const uint8_t *data, size_t size)
 {
-    size_t i;
-
     buf_must_printf(out, "%s ", name);
-    for (i = 0; i < size; i++)
-        buf_must_printf(out, "%02x", data[i]);
+    buf_must_reserve(out, 2 * size);
+    ascii_write_hex(out->data + out->used, data, size);
+    out->used += 2 * size;
     buf_must_printf(out, "\n");
 }
 
@@ -51,29 +51,6 @@ encode(const struct identity *identity, struct buf *out)
     add_hex(out, "hash-seed", identity->hash_seed, IDENTITY_SEED_BYTES);
     buf_must_printf(out, "node-number %" PRIu32 "\n", identity->node_number);
     buf_must_printf(out, "check %016" PRIx64 "\n", hash_plain(buf_bytes(out)));
-}
-
-static int
-hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    return -1;
-}
-
-static bool
-parse_hex(const char *text, uint8_t *out, size_t size)
-{
-    size_t i;
-
-    for (i = 0; i < size; i++) {
-        int high = hex_digit(text[2 * i]);
-        int low = high < 0 ? -1 : hex_digit(text[2 * i + 1]);
-
-        if (low < 0) return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
 }
 
 /* The text after "\nname ", or NULL. */
@@ -108,8 +85,8 @@ decode(struct identity *identity, const char *text)
     if (sscanf(version, "%" SCNu32, &identity->version) != 1) return false;
     if (sscanf(number, "%" SCNu32, &identity->node_number) != 1) return false;
     return identity->node_number < 4096 &&
-           parse_hex(id, identity->node_id, IDENTITY_ID_BYTES) &&
-           parse_hex(seed, identity->hash_seed, IDENTITY_SEED_BYTES);
+           ascii_read_hex(identity->node_id, id, IDENTITY_ID_BYTES) &&
+           ascii_read_hex(identity->hash_seed, seed, IDENTITY_SEED_BYTES);
 }
 
 static int

@@ -10,6 +10,7 @@
  */
 #include "system/server/server.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
@@ -107,7 +108,6 @@ fill_facts(struct server *server)
 {
     struct process_facts *facts = &node_shared(server->node)->facts;
     uint8_t id[20];
-    uint32_t i;
 
     facts->total_memory_bytes = process_memory_total();
     facts->memory_limit_bytes = process_memory_limit();
@@ -122,9 +122,8 @@ fill_facts(struct server *server)
     (void)snprintf(facts->multiplexing_api, sizeof(facts->multiplexing_api),
                    "%s", loops_api(server->loops));
     process_random(id, sizeof(id));
-    for (i = 0; i < sizeof(id); i++) {
-        (void)snprintf(facts->run_id + 2 * i, 3, "%02x", id[i]);
-    }
+    ascii_write_hex(facts->run_id, id, sizeof(id));
+    facts->run_id[2 * sizeof(id)] = '\0';
     (void)snprintf(facts->supervised, sizeof(facts->supervised), "%s",
                    supervised_by(server->settings));
     (void)server_hooks_tick(server);

@@ -1,5 +1,6 @@
 #include "redis/command/acl/user.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
 
 #include <openssl/crypto.h>
@@ -62,17 +63,12 @@ user_drop_selectors(struct user *user, uint32_t count)
 void
 user_hash_password(struct bytes password, char hash[USER_HASH_BYTES])
 {
-    static const char digits[] = "0123456789abcdef";
     unsigned char digest[SHA256_DIGEST_LENGTH];
     const unsigned char *result =
         SHA256((const unsigned char *)password.data, password.size, digest);
-    size_t i;
 
     ASSERT(result != NULL);
-    for (i = 0; i < sizeof(digest); i++) {
-        hash[2 * i] = digits[digest[i] >> 4];
-        hash[2 * i + 1] = digits[digest[i] & 15];
-    }
+    ascii_write_hex(hash, digest, sizeof(digest));
 }
 
 bool

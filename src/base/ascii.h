@@ -33,7 +33,22 @@ ascii_take_until(struct bytes *text, char separator)
     return head;
 }
 
-/* The same for a C string whose words are separated by single spaces. */
+/* Take the next word of those that spaces separate, or return false. */
+static inline bool
+ascii_next_word(struct bytes *rest, struct bytes *word)
+{
+    while (rest->size > 0 && rest->data[0] == ' ')
+        *rest = bytes_of(rest->data + 1, rest->size - 1);
+    if (rest->size == 0) return false;
+    *word = bytes_of(rest->data, 0);
+    while (word->size < rest->size && rest->data[word->size] != ' ')
+        word->size++;
+    *rest = bytes_of(rest->data + word->size, rest->size - word->size);
+    return true;
+}
+
+/* As ascii_take_until(), for a C string whose words are separated by single
+ * spaces. */
 static inline struct bytes
 ascii_take_word(const char **text)
 {

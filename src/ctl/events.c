@@ -11,29 +11,13 @@
 
 #include <time.h>
 
-typedef void writer(const redisReply *reply, struct buf *out);
-
 static int
-show(struct ctl *ctl, const char *command, writer *write_reply)
+show(struct ctl *ctl, const char *command, peer_writer *write_reply)
 {
-    redisReply *reply = NULL;
-    struct buf out = {0};
-    struct peer peer;
-    int code = CTL_OK;
-
     if (ctl->word_count > 0)
         return ctl_fail(ctl, CTL_USAGE, "%s takes no arguments",
                         ctl->verb->name);
-    if (peer_open_first(&peer, ctl)) reply = peer_call(&peer, 1, &command);
-    if (reply == NULL) {
-        code = ctl_fail(ctl, peer.code, "%s", peer.error);
-    } else {
-        write_reply(reply, &out);
-        ctl_print(&out);
-        freeReplyObject(reply);
-    }
-    peer_close(&peer);
-    return code;
+    return peer_show(ctl, command, write_reply);
 }
 
 /* Copy the integer and string fields of a map. */

@@ -57,19 +57,13 @@ struct check {
 
 /* ---- which files ---- */
 
-/* As os/disk/log_disk.h names them; 0: it is another name. */
+/* 0: the file is not a segment. */
 static uint64_t
 id_of(const char *path)
 {
     const char *slash = strrchr(path, '/');
-    const char *name = slash != NULL ? slash + 1 : path;
-    char again[32];
-    uint64_t id;
 
-    if (strncmp(name, "kula.", 5) != 0) return 0;
-    id = strtoull(name + 5, NULL, 16);
-    (void)snprintf(again, sizeof(again), "kula.%016" PRIx64 ".log", id);
-    return strcmp(name, again) == 0 ? id : 0;
+    return log_disk_id(slash != NULL ? slash + 1 : path);
 }
 
 static void

@@ -107,24 +107,8 @@ write_nodes(const redisReply *rows, struct buf *out)
 int
 nodes_run(struct ctl *ctl)
 {
-    struct buf out = {0};
-    redisReply *rows = NULL;
-    struct peer peer;
-    int code = CTL_OK;
-
-    if (peer_open_first(&peer, ctl))
-        rows = peer_call(&peer, 1, (const char *[]){"KULA.NODES"});
-    if (rows == NULL) {
-        code = ctl_fail(ctl, peer.code, "%s", peer.error);
-    } else if (ctl->is_json) {
-        write_nodes_json(rows, &out);
-    } else {
-        write_nodes(rows, &out);
-    }
-    ctl_print(&out);
-    freeReplyObject(rows);
-    peer_close(&peer);
-    return code;
+    return peer_show(ctl, "KULA.NODES",
+                     ctl->is_json ? write_nodes_json : write_nodes);
 }
 
 /* ---- what both lists below share ---- */

@@ -1,5 +1,6 @@
 #include "ctl/peer.h"
 
+#include "base/ascii.h"
 #include "ctl/dial.h"
 #include "ctl/tunnel.h"
 
@@ -26,12 +27,6 @@ interval(int64_t ms)
                             .tv_usec = (suseconds_t)(ms % 1000 * 1000)};
 }
 
-static bool
-starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 int
 peer_code_of(const char *error)
 {
@@ -42,16 +37,19 @@ peer_code_of(const char *error)
     size_t i;
 
     for (i = 0; i < ARRAY_LEN(refusals); i++) {
-        if (starts_with(error, refusals[i])) return CTL_NO_AUTH;
+        if (ascii_starts_with(bytes_str(error), refusals[i]))
+            return CTL_NO_AUTH;
     }
-    if (starts_with(error, "ERR unknown command")) return CTL_NO_CONNECTION;
+    if (ascii_starts_with(bytes_str(error), "ERR unknown command"))
+        return CTL_NO_CONNECTION;
     return CTL_NEGATIVE;
 }
 
 const char *
 peer_advice(const struct peer *peer, const char *error)
 {
-    if (!starts_with(error, "NOAUTH") || peer->is_source) return "";
+    if (!ascii_starts_with(bytes_str(error), "NOAUTH") || peer->is_source)
+        return "";
     return " (give the password with REDISCLI_AUTH or -a)";
 }
 
@@ -92,7 +90,7 @@ call(struct peer *peer, int count, const char **words)
     }
     peer->tls_hint = NULL;
     if (reply->type != REDIS_REPLY_ERROR) return reply;
-    if (starts_with(reply->str, "ERR unknown command")) {
+    if (ascii_starts_with(bytes_str(reply->str), "ERR unknown command")) {
         (void)fails(peer, CTL_NO_CONNECTION,
                     strstr(reply->str, "on the Sentinel port") != NULL
                         ? "use the node's client port, not its sentinel-port"
@@ -152,8 +150,9 @@ peer_call(struct peer *peer, int count, const char **words)
 static bool
 is_temporary(const char *error)
 {
-    return starts_with(error, "ERR max number of clients") ||
-           starts_with(error, "LOADING") || starts_with(error, "BUSY");
+    return ascii_starts_with(bytes_str(error), "ERR max number of clients") ||
+           ascii_starts_with(bytes_str(error), "LOADING") ||
+           ascii_starts_with(bytes_str(error), "BUSY");
 }
 
 static bool
@@ -181,7 +180,7 @@ enter_as_user(struct peer *peer, const char *user)
     if (peer->code != CTL_NO_AUTH) return false;
     memcpy(refusal, peer->error, sizeof(refusal));
     if (says_yes(peer, 1, (const char *[]){"PING"}) ||
-        starts_with(peer->error, "NOPERM") ||
+        ascii_starts_with(bytes_str(peer->error), "NOPERM") ||
         says_yes(peer, 3, (const char *[]){"AUTH", user, ""})) {
         peer->code = CTL_OK;
         peer->error[0] = '\0';
@@ -195,13 +194,14 @@ explain_refusal(struct peer *peer, const struct ctl *ctl)
 {
     size_t used = strlen(peer->error);
 
-    if (ctl->ring_path != NULL && starts_with(peer->error, "WRONGPASS"))
+    if (ctl->ring_path != NULL &&
+        ascii_starts_with(bytes_str(peer->error), "WRONGPASS"))
         (void)snprintf(peer->error + used, sizeof(peer->error) - used,
                        " (the node does not use the requirepass of %.200s: "
                        "either it has another version of that file, or CONFIG "
                        "SET has overridden the password until the next rekey)",
                        ctl->ring_path);
-    else if (starts_with(peer->error, "WRONGPASS") &&
+    else if (ascii_starts_with(bytes_str(peer->error), "WRONGPASS") &&
              strchr(ctl->password, '\n') != NULL)
         (void)snprintf(peer->error + used, sizeof(peer->error) - used,
                        " (the password contains a newline, perhaps the last "
@@ -385,7 +385,8 @@ peer_request_on(struct peer *peer, const struct ctl *ctl, int count,
     if (answer == NULL) {
         return ctl_fail(
             ctl, peer->code == CTL_NEGATIVE ? CTL_REFUSED : peer->code, "%s",
-            peer->error + (starts_with(peer->error, "ERR ") ? 4 : 0));
+            peer->error +
+                (ascii_starts_with(bytes_str(peer->error), "ERR ") ? 4 : 0));
     }
     if (reply != NULL) {
         *reply = answer;
@@ -415,6 +416,22 @@ peer_try(const struct ctl *ctl, int count, const char **words)
 
     peer_close(&peer);
     return reply;
+}
+
+int
+peer_show(const struct ctl *ctl, const char *command, peer_writer *write)
+{
+    struct buf out = {0};
+    struct peer peer;
+    redisReply *reply =
+        peer_open_first(&peer, ctl) ? peer_call(&peer, 1, &command) : NULL;
+
+    peer_close(&peer);
+    if (reply == NULL) return ctl_fail(ctl, peer.code, "%s", peer.error);
+    write(reply, &out);
+    ctl_print(&out);
+    freeReplyObject(reply);
+    return CTL_OK;
 }
 
 /* ---- pipelines and replication ---- */

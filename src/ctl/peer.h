@@ -52,6 +52,10 @@ int peer_request_on(struct peer *peer, const struct ctl *ctl, int count,
 /* As peer_request(), for optional information: returns NULL on any failure. */
 redisReply *peer_try(const struct ctl *ctl, int count, const char **words);
 
+typedef void peer_writer(const redisReply *reply, struct buf *out);
+/* Print the reply to a command without arguments. Returns the exit code. */
+int peer_show(const struct ctl *ctl, const char *command, peer_writer *write);
+
 /* The exit code for an error reply. */
 int peer_code_of(const char *error);
 /* Return advice to append to an error reply, or "". */

@@ -190,12 +190,7 @@ ring_setting(const struct ring *ring, enum setting id)
 uint64_t
 ring_key_count(const struct ring *ring)
 {
-    uint64_t count = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        count += store_count(ring->node->shared.store, db);
-    return count;
+    return store_count_all(ring->node->shared.store);
 }
 
 int64_t

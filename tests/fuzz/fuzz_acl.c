@@ -24,7 +24,7 @@ check_same_verdicts(const struct user *a, const struct user *b,
     uint32_t count = 1;
     size_t i;
 
-    while (count < WORDS_MAX && user_next_word(&line, &args[count]))
+    while (count < WORDS_MAX && ascii_next_word(&line, &args[count]))
         count++;
     for (i = 0; i < ARRAY_LEN(names); i++) {
         const struct cmd_spec *spec;

@@ -1,5 +1,6 @@
 #include "ctl/setup/kubernetes.h"
 
+#include "base/ascii.h"
 #include "config/text_file.h"
 
 #include <stdio.h>
@@ -22,25 +23,12 @@ is_label(struct bytes text)
     return text.size > 0 && text.size < KUBERNETES_LABEL_ROOM;
 }
 
-/* Take the text up to the first dot, and that dot. */
-static struct bytes
-next_label(struct bytes *rest)
-{
-    const char *dot = memchr(rest->data, '.', rest->size);
-    size_t size = dot != NULL ? (size_t)(dot - rest->data) : rest->size;
-    size_t taken = size + (dot != NULL);
-    struct bytes label = bytes_of(rest->data, size);
-
-    *rest = bytes_of(rest->data + taken, rest->size - taken);
-    return label;
-}
-
 bool
 kubernetes_is_name(struct bytes text)
 {
     if (text.size == 0 || text.data[text.size - 1] == '.') return false;
     while (text.size > 0) {
-        if (!is_label(next_label(&text))) return false;
+        if (!is_label(ascii_take_until(&text, '.'))) return false;
     }
     return true;
 }
@@ -51,11 +39,12 @@ kubernetes_parse(struct kubernetes *place, struct bytes text)
     struct bytes service, space;
 
     if (text.size > TEXT_BYTES_MAX || !kubernetes_is_name(text)) return false;
-    service = next_label(&text);
-    space = next_label(&text);
+    service = ascii_take_until(&text, '.');
+    space = ascii_take_until(&text, '.');
     if (service.size > SERVICE_BYTES_MAX || service.data[0] < 'a' ||
         space.size == 0 ||
-        (text.size > 0 && !bytes_equal(next_label(&text), BYTES_LIT("svc"))))
+        (text.size > 0 &&
+         !bytes_equal(ascii_take_until(&text, '.'), BYTES_LIT("svc"))))
         return false;
     if (text.size == 0) text = BYTES_LIT("cluster.local");
     *place = (struct kubernetes){0};

@@ -17,16 +17,6 @@
 
 /* ---- life ---- */
 
-static void
-copy_address(char to[BUS_ADDRESS_MAX], const char *from)
-{
-    size_t size = strlen(from);
-
-    if (size >= BUS_ADDRESS_MAX) size = BUS_ADDRESS_MAX - 1;
-    memcpy(to, from, size);
-    to[size] = '\0';
-}
-
 struct bus_link *
 bus_link_new(struct worker *worker, bool is_caller,
              const struct node_id *expected, const char *address)
@@ -41,7 +31,7 @@ bus_link_new(struct worker *worker, bool is_caller,
               nonce, worker->env->now_ms);
     link->link.owner = link;
     link->made_ms = worker->env->now_ms;
-    copy_address(link->address, address);
+    (void)snprintf(link->address, sizeof(link->address), "%s", address);
     link->next = bus->links;
     if (bus->links != NULL) bus->links->prev = link;
     bus->links = link;

@@ -58,17 +58,6 @@ report_count_shares(struct report *report)
     }
 }
 
-static uint64_t
-all_keys(const struct report *report)
-{
-    uint64_t keys = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        keys += store_count(report->call->store, db);
-    return keys;
-}
-
 struct figures
 report_own_figures(const struct report *report)
 {
@@ -76,7 +65,7 @@ report_own_figures(const struct report *report)
     struct figures figures = {0};
 
     store_stats(report->call->store, &stats);
-    figures.keys = all_keys(report);
+    figures.keys = store_count_all(report->call->store);
     figures.memory_bytes = stats.used_bytes;
     figures.ops_per_s =
         rates_get(&report->call->env->shared->rates, RATE_COMMANDS);

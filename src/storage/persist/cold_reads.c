@@ -165,7 +165,7 @@ note_report(struct store *store, uint32_t slot, uint64_t hash)
     uint8_t mark = (uint8_t)(hash % UINT8_MAX + 1);
     uint64_t keys;
 
-    keys = counts_all_keys(store);
+    keys = store_count_all(store);
     keys -= min_u64(keys, store_external_count(store));
     while (bits < MARK_BITS && keys >> bits > 1)
         bits++;

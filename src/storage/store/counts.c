@@ -24,7 +24,7 @@ store_count_expires(const struct store *store, uint32_t db)
 }
 
 uint64_t
-counts_all_keys(const struct store *store)
+store_count_all(const struct store *store)
 {
     uint64_t total = 0;
     uint32_t db;

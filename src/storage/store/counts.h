@@ -78,7 +78,6 @@ void counts_add_external(struct store *store, uint32_t bytes, bool is_stub,
                          int32_t sign);
 
 /* Sums over all databases. */
-uint64_t counts_all_keys(const struct store *store);
 uint64_t counts_all_expires(const struct store *store);
 
 #endif

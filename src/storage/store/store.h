@@ -213,6 +213,7 @@ void store_flush(struct store *store, int32_t db, bool all_held,
 /* Return a number above every database that has had an entry. */
 uint32_t store_db_end(const struct store *store);
 uint64_t store_count(const struct store *store, uint32_t db);
+uint64_t store_count_all(const struct store *store); /* in all databases */
 uint64_t store_count_expires(const struct store *store, uint32_t db);
 void store_lock_all(struct store *store);
 void store_unlock_all(struct store *store);

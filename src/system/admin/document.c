@@ -3,6 +3,7 @@
  */
 #include "system/admin/document.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/printable.h"
@@ -53,27 +54,10 @@ put(json_t *object, struct bytes key, json_t *value)
     json_decref(name);
 }
 
-/* Return what precedes the first `separator`, and leave the rest in *text. */
-static struct bytes
-cut(struct bytes *text, char separator)
-{
-    const char *end =
-        text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    struct bytes head = *text;
-
-    if (end == NULL) {
-        text->size = 0;
-        return head;
-    }
-    head.size = (size_t)(end - text->data);
-    *text = bytes_of(end + 1, text->size - head.size - 1);
-    return head;
-}
-
 static struct bytes
 cut_line(struct bytes *text)
 {
-    struct bytes line = cut(text, '\n');
+    struct bytes line = ascii_take_until(text, '\n');
 
     if (line.size > 0 && line.data[line.size - 1] == '\r') line.size--;
     return line;
@@ -118,7 +102,8 @@ info_value(struct bytes text)
         return info_scalar(text);
     object = json_object();
     while (text.size > 0) {
-        struct bytes value = cut(&text, ','), key = cut(&value, '=');
+        struct bytes value = ascii_take_until(&text, ','),
+                     key = ascii_take_until(&value, '=');
 
         put(object, key, info_scalar(value));
     }
@@ -146,18 +131,18 @@ read_info(struct bytes text)
 {
     json_t *info = json_object(), *section = NULL;
 
-    (void)cut(&text, ':'); /* the format of the verbatim string */
+    (void)ascii_take_until(&text, ':'); /* the format of the verbatim string */
     while (text.size > 0) {
         struct bytes line = cut_line(&text), name;
 
         if (line.size > 2 && line.data[0] == '#') {
             section = add_section(info, bytes_of(line.data + 2, line.size - 2));
         } else if (line.size > 0 && section != NULL) {
-            name = cut(&line, ':');
+            name = ascii_take_until(&line, ':');
             if (bytes_equal(name, BYTES_LIT("module"))) {
                 /* This field repeats, as "module:name=bf,...". */
-                (void)cut(&line, '=');
-                name = cut(&line, ',');
+                (void)ascii_take_until(&line, '=');
+                name = ascii_take_until(&line, ',');
             }
             put(section, name, info_value(line));
         }

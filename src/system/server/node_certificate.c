@@ -1,5 +1,6 @@
 #include "system/server/node_certificate.h"
 
+#include "base/ascii.h"
 #include "config/ring_file.h"
 #include "system/os/net/socket.h"
 #include "system/server/seeds.h"
@@ -8,25 +9,12 @@
 
 enum { RENEW_S = 24 * 3600, RETRY_S = 3600, SHOWN_BYTES_MAX = 400 };
 
-static bool
-next_word(struct bytes *rest, struct bytes *word)
-{
-    while (rest->size > 0 && rest->data[0] == ' ')
-        *rest = bytes_of(rest->data + 1, rest->size - 1);
-    *word = bytes_of(rest->data, 0);
-    while (word->size < rest->size && rest->data[word->size] != ' ')
-        word->size++;
-    if (word->size == 0) return false;
-    *rest = bytes_of(rest->data + word->size, rest->size - word->size);
-    return true;
-}
-
 static void
 add_once(struct buf *list, struct bytes name)
 {
     struct bytes rest = buf_bytes(list), word;
 
-    while (next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         if (bytes_equal(word, name)) return;
     }
     if (list->used > 0) buf_must_add(list, " ", 1);
@@ -80,7 +68,7 @@ choose_names(struct node_certificate *certificate,
         buf_must_add(&wanted, " ", 1);
         settings_show(settings, ids[i], &wanted);
     }
-    for (rest = buf_bytes(&wanted); next_word(&rest, &name);)
+    for (rest = buf_bytes(&wanted); ascii_next_word(&rest, &name);)
         add_once(authority_permits(certificate->authority, name)
                      ? &certificate->names
                      : &certificate->left_out,
@@ -141,7 +129,7 @@ node_certificate_report(struct bytes left_out,
     struct buf forbidden = {0}, invalid = {0};
     struct bytes name;
 
-    while (next_word(&left_out, &name))
+    while (ascii_next_word(&left_out, &name))
         add_shown(authority_is_name(name) ? &forbidden : &invalid, name);
     if (forbidden.used > 0)
         finding_report(

@@ -136,7 +136,7 @@ sets_scrub_will_replace(const struct sets *sets, uint32_t slot)
 static uint64_t
 demand_of(const struct store *store)
 {
-    return counts_all_keys(store) * ENTRY_COST / PASS_TICKS + TICK_ENTRIES_MIN;
+    return store_count_all(store) * ENTRY_COST / PASS_TICKS + TICK_ENTRIES_MIN;
 }
 
 bool

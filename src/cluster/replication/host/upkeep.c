@@ -24,16 +24,6 @@ enum {
 
 /* ---- Keys that the store drops ---- */
 
-static struct local_set *
-local_of_slot(const struct sets *sets, uint32_t slot)
-{
-    const struct generation *present = &sets->present;
-
-    return present->table != NULL
-               ? present->views[present->table->of_slot[slot]].local
-               : NULL;
-}
-
 /* A command may ask for memory while it executes. Nothing is evicted then. */
 static bool
 begin_dropping(void *context)
@@ -58,7 +48,7 @@ static bool
 may_drop(void *context, uint32_t slot)
 {
     const struct local_set *local =
-        lock_order.is_dropping ? local_of_slot(context, slot) : NULL;
+        lock_order.is_dropping ? sets_local_of_slot(context, slot) : NULL;
 
     return local != NULL && may_change_keys(local) &&
            local->sets->ledgers.locks[slot] == 0;
@@ -70,7 +60,7 @@ static int64_t
 confirmed_ms(void *context, uint32_t slot)
 {
     const struct local_set *local =
-        lock_order.is_dropping ? local_of_slot(context, slot) : NULL;
+        lock_order.is_dropping ? sets_local_of_slot(context, slot) : NULL;
 
     if (local == NULL || local->sets->ledgers.locks[slot] != 0) return -1;
     return local->set->member_count > 1 ? local->comparison.confirmed_ms
@@ -83,7 +73,7 @@ sets_upkeep_fork_of(const struct sets *sets, uint32_t slot)
     struct local_set *local;
 
     if (delivery_is_clean(&sets->sloppy.keys, slot)) return NULL;
-    local = local_of_slot(sets, slot);
+    local = sets_local_of_slot(sets, slot);
     return local != NULL && !local_set_may_write(local) &&
                    may_change_keys(local)
                ? local
@@ -97,7 +87,7 @@ note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
     struct sets *sets = context;
     const struct dropped_key key = {hash, slot, why};
 
-    CHECK_RULES(host_check_dropped(local_of_slot(sets, slot), slot));
+    CHECK_RULES(host_check_dropped(sets_local_of_slot(sets, slot), slot));
     durable_begin(sets);
     if (why == DROP_EVICTED && sets_upkeep_fork_of(sets, slot) != NULL)
         traces_add(sets->config.store, slot, hash, sets->sloppy.since,
@@ -136,7 +126,7 @@ encode_drops(struct sets *sets, bool is_locked)
 
     for (size_t i = 0; i < count; i++) {
         uint32_t slot = keys[i].slot;
-        struct local_set *local = local_of_slot(sets, slot);
+        struct local_set *local = sets_local_of_slot(sets, slot);
 
         if (local != sets->drop_entry.local) append_drops(sets);
         sets->drop_entry.local = local;
@@ -200,7 +190,7 @@ note_read(void *context, uint32_t slot, uint64_t hash)
         (lock_order.worker & EXECUTION_IN_BRANCH)) {
         reads_keep(&sets->executions[worker], slot, hash);
     } else if (lock_order.sets != SETS_HOLD_NONE && !lock_order.is_dropping &&
-               (local = local_of_slot(sets, slot % STORE_READ_MISSED))) {
+               (local = sets_local_of_slot(sets, slot % STORE_READ_MISSED))) {
         reads_note(local, slot, hash);
     }
 }
@@ -303,7 +293,7 @@ sets_upkeep_drop_strays(struct sets *sets)
     while (sets->stray_slot < table->slot_count && dropped < STRAY_ENTRIES) {
         uint32_t slot = sets->stray_slot++;
 
-        if (local_of_slot(sets, slot) != NULL) continue;
+        if (sets_local_of_slot(sets, slot) != NULL) continue;
         if (!delivery_is_clean(&sets->sloppy.keys, slot) ||
             !store_visit_slot(store, slot)) {
             sets->stray_slot = slot;

@@ -34,11 +34,11 @@ add_names(struct buf *names, struct bytes words)
 {
     struct bytes word, known;
 
-    while (user_next_word(&words, &word)) {
+    while (ascii_next_word(&words, &word)) {
         struct bytes rest = buf_bytes(names);
         bool is_new = true;
 
-        while (is_new && user_next_word(&rest, &known))
+        while (is_new && ascii_next_word(&rest, &known))
             is_new = !bytes_equal(known, word);
         if (!is_new) continue;
         buf_must_add(names, word.data, word.size);
@@ -365,7 +365,7 @@ run_masters(const struct view *view)
     struct bytes rest = view->names, name;
     int64_t count = 0;
 
-    for (; user_next_word(&rest, &name); count++)
+    for (; ascii_next_word(&rest, &name); count++)
         put_master(view, name);
     reply_set_array(view->call->reply, place, count);
 }
@@ -473,7 +473,7 @@ masters_info(struct cmd_call *call, struct directory *directory,
     uint32_t count = 0;
 
     open_view(&view, call, directory, &names);
-    for (; user_next_word(&view.names, &name); count++) {
+    for (; ascii_next_word(&view.names, &name); count++) {
         buf_must_printf(&lines,
                         "master%u:name=%.*s,status=%s,address=%s:%u,slaves=%u,"
                         "sentinels=%u\r\n",

@@ -138,7 +138,7 @@ run_role(struct cmd_call *call, struct directory *directory)
     reply_array(call->reply, 2);
     reply_bulk_str(call->reply, "sentinel");
     place = reply_defer(call->reply);
-    for (rest = buf_bytes(&names); user_next_word(&rest, &name); count++)
+    for (rest = buf_bytes(&names); ascii_next_word(&rest, &name); count++)
         reply_bulk(call->reply, name);
     reply_set_array(call->reply, place, count);
     buf_deinit(&names);

@@ -186,7 +186,7 @@ publish_switch(const struct sentinel_client *state, struct bytes names,
     struct buf message = {0};
     struct bytes name;
 
-    while (user_next_word(&names, &name)) {
+    while (ascii_next_word(&names, &name)) {
         /* node-redis misspells +switch-master, but reacts to this. */
         message.used = 0;
         buf_must_printf(&message, "master %.*s %s %u", (int)name.size,

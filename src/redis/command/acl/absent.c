@@ -21,7 +21,7 @@ is_listed(const char *list, struct bytes name)
 {
     struct bytes rest = bytes_str(list), word;
 
-    while (user_next_word(&rest, &word))
+    while (ascii_next_word(&rest, &word))
         if (bytes_equal(word, name)) return true;
     return false;
 }

@@ -83,7 +83,7 @@ put_user(struct cmd_call *call, const struct user *user)
                                                  : "sanitize-payload");
     reply_bulk_str(reply, "passwords");
     reply_array(reply, (int64_t)(hashes.size / (USER_HASH_BYTES + 1)));
-    while (user_next_word(&hashes, &hash))
+    while (ascii_next_word(&hashes, &hash))
         reply_bulk(reply, hash);
     put_selector(call, &user->selectors[0]);
     reply_bulk_str(reply, "selectors");

@@ -25,7 +25,7 @@ category_includes(const char *category, const struct cmd_spec *spec)
 {
     struct bytes rest = bytes_str(spec->acl != NULL ? spec->acl : ""), word;
 
-    while (user_next_word(&rest, &word))
+    while (ascii_next_word(&rest, &word))
         if (bytes_equal(word, bytes_str(category))) return true;
     return false;
 }

@@ -26,7 +26,7 @@ allows_first_arg(const struct selector *selector, const struct request *request)
 
     if (request->arg_count < 2) return false;
     arg = request->args[1];
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         size_t i = 0;
 
         if (word.size != name.size + 1 + arg.size ||
@@ -81,7 +81,7 @@ allows_key(const struct selector *selector, const struct request *request,
     int most =
         request->spec->flags & CMD_READONLY ? USER_READ : USER_READ_WRITE;
 
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         int missing = ~(word.data[0] - '0');
 
         if (glob_match(user_skip(word, 1), request->args[at], false) &&
@@ -96,7 +96,7 @@ reads_all_keys(const struct selector *selector)
 {
     struct bytes rest = buf_bytes(&selector->keys), word;
 
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         if (word.size == 2 && word.data[0] == '0' + USER_READ &&
             word.data[1] == '*')
             return true;
@@ -124,7 +124,7 @@ allows_prefix(const struct selector *selector, struct bytes prefix, int access)
 {
     struct bytes rest = buf_bytes(&selector->keys), word;
 
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         if (covers_prefix(user_skip(word, 1), prefix))
             access &= ~(word.data[0] - '0');
     }
@@ -157,7 +157,7 @@ allows_channel(const struct selector *selector, struct bytes name,
 {
     struct bytes rest = buf_bytes(&selector->channels), word;
 
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         if (is_pattern ? bytes_equal(user_skip(word, 1), name)
                        : glob_match(user_skip(word, 1), name, false))
             return true;

@@ -55,7 +55,7 @@ remove_words(struct buf *list, size_t skipped, struct bytes name)
     size_t before = list->used;
 
     list->used = 0;
-    while (user_next_word(&rest, &word)) {
+    while (ascii_next_word(&rest, &word)) {
         if (is_within(user_skip(word, skipped), name)) continue;
         memmove(list->data + list->used, word.data, word.size + 1);
         list->used += word.size + 1;
@@ -71,7 +71,7 @@ add_pattern(struct buf *list, bool *has_all, struct bytes pattern, int access)
     struct bytes rest = buf_bytes(list), word;
     char *mark = NULL;
 
-    while (mark == NULL && user_next_word(&rest, &word)) {
+    while (mark == NULL && ascii_next_word(&rest, &word)) {
         if (bytes_equal(user_skip(word, 1), pattern))
             mark = list->data + (word.data - list->data);
     }
@@ -298,7 +298,7 @@ add_selector(struct user *user, struct bytes rule, struct rules_options options)
     const char *error = NULL;
 
     selector->has_all_channels = options.grants_channels;
-    while (error == NULL && user_next_word(&rest, &word)) {
+    while (error == NULL && ascii_next_word(&rest, &word)) {
         error = apply_to_selector(selector, word, options);
         /* In the description, such a word would close the selector. */
         if (error == NULL && ends_selector(word)) error = SYNTAX;
@@ -459,7 +459,7 @@ rules_apply_text(struct user *user, struct bytes text,
     if (text.size > 4 * USER_TEXT_MAX)
         return fail(error, BYTES_LIT(""), TOO_LARGE);
     words = mem_must_array(NULL, text.size / 2 + 1, sizeof(*words));
-    while (user_next_word(&text, &word))
+    while (ascii_next_word(&text, &word))
         words[count++] = word;
     is_ok = rules_apply(user, words, count, options, error);
     mem_free(words);

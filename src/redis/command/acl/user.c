@@ -79,7 +79,7 @@ user_password_is_in(struct bytes hashes, struct bytes password)
     bool has = false;
 
     user_hash_password(password, hash);
-    while (user_next_word(&hashes, &known))
+    while (ascii_next_word(&hashes, &known))
         has |= CRYPTO_memcmp(known.data, hash, sizeof(hash)) == 0;
     return has;
 }
@@ -100,7 +100,7 @@ user_describe_commands(const struct selector *selector, struct buf *out)
     struct bytes rest = buf_bytes(&selector->command_rules), rule;
 
     buf_must_printf(out, "%c@all", selector->starts_with_all ? '+' : '-');
-    while (user_next_word(&rest, &rule))
+    while (ascii_next_word(&rest, &rule))
         add_word(out, 0, "", rule);
 }
 
@@ -113,7 +113,7 @@ user_describe_keys(const struct selector *selector, struct buf *out)
     size_t start = out->used;
 
     if (selector->has_all_keys) buf_must_printf(out, "~*");
-    while (user_next_word(&rest, &word))
+    while (ascii_next_word(&rest, &word))
         add_word(out, start, prefixes[word.data[0] - '0'], user_skip(word, 1));
 }
 
@@ -124,7 +124,7 @@ user_describe_channels(const struct selector *selector, struct buf *out)
     size_t start = out->used;
 
     if (selector->has_all_channels) buf_must_printf(out, "&*");
-    while (user_next_word(&rest, &word))
+    while (ascii_next_word(&rest, &word))
         add_word(out, start, "&", user_skip(word, 1));
 }
 
@@ -172,7 +172,7 @@ user_seal(struct user *user)
     buf_must_printf(out, "%s%s %ssanitize-payload", user->is_on ? "on" : "off",
                     user->is_nopass ? " nopass" : "",
                     user->skips_sanitizing ? "skip-" : "");
-    while (user_next_word(&rest, &hash))
+    while (ascii_next_word(&rest, &hash))
         add_word(out, 0, "#", hash);
     buf_must_add(out, " ", 1);
     user->rights_at = out->used;

@@ -9,6 +9,7 @@
 #ifndef REDIS_COMMAND_ACL_USER_H
 #define REDIS_COMMAND_ACL_USER_H
 
+#include "base/ascii.h"
 #include "redis/command/command.h"
 
 enum {
@@ -83,22 +84,6 @@ void user_describe_keys(const struct selector *selector, struct buf *out);
 void user_describe_channels(const struct selector *selector, struct buf *out);
 /* Only for a selector with limits_databases. */
 void user_describe_databases(const struct selector *selector, struct buf *out);
-
-/* Take the next word off a text. Return false if there is none. */
-static inline bool
-user_next_word(struct bytes *rest, struct bytes *word)
-{
-    const char *space;
-
-    while (rest->size > 0 && rest->data[0] == ' ')
-        *rest = bytes_of(rest->data + 1, rest->size - 1);
-    if (rest->size == 0) return false;
-    space = memchr(rest->data, ' ', rest->size);
-    *word = bytes_of(rest->data,
-                     space != NULL ? (size_t)(space - rest->data) : rest->size);
-    *rest = bytes_of(rest->data + word->size, rest->size - word->size);
-    return true;
-}
 
 /* `count` must not exceed the size. */
 static inline struct bytes

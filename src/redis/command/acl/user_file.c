@@ -128,7 +128,7 @@ read_line(struct reading *reading, struct bytes line, bool is_quoted)
         for (i = 0; i < line.size; i++)
             if (copy[i] == '\t') copy[i] = ' ';
         rest = bytes_of(copy, line.size);
-        while (user_next_word(&rest, &words[count]))
+        while (ascii_next_word(&rest, &words[count]))
             count++;
     }
     if (count >= 0)

@@ -259,7 +259,7 @@ compare_members(const void *a, const void *b)
     const struct member *one = a, *two = b;
 
     if (one->score != two->score) return one->score < two->score ? -1 : 1;
-    return elements_compare_names(one->name, two->name);
+    return bytes_compare(one->name, two->name);
 }
 
 static void

@@ -126,15 +126,6 @@ elements_order_integers(struct member_list *list)
 
 /* ---- lists ---- */
 
-int
-elements_compare_names(struct bytes a, struct bytes b)
-{
-    size_t common = (size_t)min_u64(a.size, b.size);
-    int order = common > 0 ? memcmp(a.data, b.data, common) : 0;
-
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 void *
 elements_grow(const struct cmd_call *call, void *items, size_t count,
               size_t *capacity, size_t item_size)

@@ -38,9 +38,6 @@ elements_put_score(struct collection *zset, struct bytes name, double score)
     return collection_put(zset, &element);
 }
 
-/* As memcmp(); a prefix sorts first. */
-int elements_compare_names(struct bytes a, struct bytes b);
-
 struct member {
     struct bytes name; /* borrowed from a collection */
     double score;

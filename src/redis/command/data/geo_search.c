@@ -307,7 +307,7 @@ compare_nearest(const void *a, const void *b)
 
     if (one->distance_m != two->distance_m)
         return one->distance_m < two->distance_m ? -1 : 1;
-    return elements_compare_names(one->name, two->name);
+    return bytes_compare(one->name, two->name);
 }
 
 static int

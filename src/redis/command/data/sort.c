@@ -306,7 +306,7 @@ compare_numbers(const void *a, const void *b)
 
     if (one->weight.number != two->weight.number)
         return one->weight.number < two->weight.number ? -1 : 1;
-    return elements_compare_names(one->element, two->element);
+    return bytes_compare(one->element, two->element);
 }
 
 static int
@@ -316,7 +316,7 @@ compare_texts(const void *a, const void *b)
     struct bytes left = one->weight.text, right = two->weight.text;
     int order = left.data == NULL || right.data == NULL
                     ? (left.data != NULL) - (right.data != NULL)
-                    : elements_compare_names(left, right);
+                    : bytes_compare(left, right);
 
     if (order != 0) return order;
     return (one->position > two->position) - (one->position < two->position);

@@ -35,7 +35,7 @@ begin(struct store *store, uint64_t data_bytes, uint32_t share)
     defrag->is_active = true;
     defrag->work = 0;
     defrag->expected_work =
-        store->slot_count + counts_all_keys(store) + blocks.count;
+        store->slot_count + store_count_all(store) + blocks.count;
     defrag->expected_bytes = min_u64(gain, data_bytes / SHORT_SHARE);
     heap_evacuate_begin(store->heap);
     return true;

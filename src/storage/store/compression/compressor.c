@@ -163,7 +163,7 @@ compressor_tick(struct store *store)
     store->compression.allowance = sweep_allowance(
         store, SWEEP_COMPRESSION,
         plain_is_compressing(store)
-            ? (store->slot_count + counts_all_keys(store)) / LAP_TICKS +
+            ? (store->slot_count + store_count_all(store)) / LAP_TICKS +
                   TICK_ENTRIES_MIN
             : 0);
 }

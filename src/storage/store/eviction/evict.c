@@ -603,7 +603,7 @@ static bool
 is_nothing_left(const struct store *store, uint32_t policy)
 {
     return policy_is_volatile(policy) ? counts_all_expires(store) == 0
-                                      : counts_all_keys(store) == 0;
+                                      : store_count_all(store) == 0;
 }
 
 bool
@@ -618,7 +618,7 @@ evict_has_candidates(const struct store *store, uint32_t policy)
 static bool
 may_continue(struct store *store, struct search *search)
 {
-    if (search->is_to_disk) return counts_all_keys(store) > 0;
+    if (search->is_to_disk) return store_count_all(store) > 0;
     search->policy = atomic_load(&store->evictor.policy);
     search->is_by_marks = candidates_are_marked(store);
     while (search->policy != POLICY_NOEVICTION && candidates_are_stale(store)) {
@@ -753,7 +753,7 @@ age_slots(struct store *store, bool is_led, double turnover)
     double *work = &evictor->aging_due[is_led];
 
     *work += (PLACE_AGE_MAX + 0.5) * turnover *
-             (double)(counts_all_keys(store) + store->slot_count);
+             (double)(store_count_all(store) + store->slot_count);
     if (*work > WORK_MOST) *work = WORK_MOST;
     for (uint32_t i = 0; i<TABLES_MOST && * work> 0; i++) {
         uint32_t at = hand->slot;
@@ -796,7 +796,7 @@ evict_age(struct store *store, uint64_t data_bytes)
     if (store->hooks.may_evict != NULL)
         age_slots(store, false,
                   grown +
-                      (double)evicted / (double)(counts_all_keys(store) + 1));
+                      (double)evicted / (double)(store_count_all(store) + 1));
 }
 
 uint32_t
@@ -805,7 +805,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     struct evictor *evictor = &store->evictor;
     uint32_t policy = search->policy;
     uint64_t goal = search->evicted + wanted;
-    uint64_t total = counts_all_keys(store), left;
+    uint64_t total = store_count_all(store), left;
     bool is_heat =
         policy == POLICY_ALLKEYS_LRU || policy == POLICY_ALLKEYS_LFU ||
         policy == POLICY_VOLATILE_LRU || policy == POLICY_VOLATILE_LFU ||

@@ -29,9 +29,8 @@ log_disk_name(uint64_t id, char out[LOG_DISK_NAME_ROOM])
     (void)snprintf(out, LOG_DISK_NAME_ROOM, "kula.%016" PRIx64 ".log", id);
 }
 
-/* 0: not a segment's name. */
-static uint64_t
-id_of(const char *name)
+uint64_t
+log_disk_id(const char *name)
 {
     char again[LOG_DISK_NAME_ROOM];
     uint64_t id;
@@ -126,7 +125,7 @@ static int
 list_one(int dir_fd, const char *name, struct log_disk_file **files,
          uint32_t *count)
 {
-    struct log_disk_file file = {.id = id_of(name)};
+    struct log_disk_file file = {.id = log_disk_id(name)};
     struct stat status;
 
     if (file.id == 0) return ERR_OK;
@@ -473,7 +472,7 @@ remove_snapshot(int data_fd, const char *name)
         return ENOMEM;
     }
     while ((entry = readdir(dir)) != NULL) {
-        if ((id_of(entry->d_name) != 0 || is_note(entry->d_name) ||
+        if ((log_disk_id(entry->d_name) != 0 || is_note(entry->d_name) ||
              strcmp(entry->d_name, LOG_DISK_CATALOG) == 0 ||
              strncmp(entry->d_name, LOG_MANIFEST_FILE,
                      strlen(LOG_MANIFEST_FILE)) == 0) &&

@@ -30,6 +30,7 @@ enum { LOG_DISK_NAME_ROOM = 32 };
 
 /* "kula.000000000000002a.log" */
 void log_disk_name(uint64_t id, char out[LOG_DISK_NAME_ROOM]);
+uint64_t log_disk_id(const char *name); /* 0: not a segment's name */
 
 /* Directory `name` in the data directory (borrowed), made if it is not there.
  * ERR_SYSTEM: errno. */

@@ -51,10 +51,9 @@ clock_wall_us(void)
 void
 clock_calibrate_ticks(void)
 {
-    struct timespec pause = {0, CALIBRATE_US * 1000};
     uint64_t from_us = clock_mono_us(), from_ticks = ticks_now();
 
-    (void)nanosleep(&pause, NULL);
+    clock_rest(CALIBRATE_US);
     ticks_calibrate(ticks_now() - from_ticks, clock_mono_us() - from_us);
 }
 

@@ -411,14 +411,11 @@ uint64_t
 info_live_bytes(const struct store *store)
 {
     struct store_stats stats;
-    uint64_t keys = 0;
-    uint32_t db;
 
     store_stats(store, &stats);
-    for (db = 0; db < STORE_DBS; db++)
-        keys += store_count(store, db);
     return stats.object_bytes + store_disk_bytes(store) +
-           compression_unlogged_bytes(store) + keys * LOG_FRAME_BYTES;
+           compression_unlogged_bytes(store) +
+           store_count_all(store) * LOG_FRAME_BYTES;
 }
 
 /* What the log itself knows. */

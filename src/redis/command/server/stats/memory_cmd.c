@@ -47,7 +47,6 @@ info_memory(struct cmd_env *env, struct info_memory *memory)
     const struct cmd_shared *shared = env->shared;
     struct mem_facts facts = recent_facts(env);
     struct store_stats stats;
-    uint32_t i;
 
     store_stats(shared->store, &stats);
     *memory = (struct info_memory){
@@ -65,9 +64,7 @@ info_memory(struct cmd_env *env, struct info_memory *memory)
         .resident_bytes = facts.resident_bytes,
     };
     memory->clients_bytes = buffer_budget_held(shared);
-    for (i = 0; i < STORE_DBS; i++) {
-        memory->keys += store_count(shared->store, i);
-    }
+    memory->keys = store_count_all(shared->store);
     if (memory->peak_bytes < memory->used_bytes) {
         memory->peak_bytes = memory->used_bytes;
     }

@@ -203,12 +203,10 @@ prefix_memory_command(struct cmd_call *call)
     bool is_complete = ask(call, totals);
     struct reply *reply = call->reply;
     uint32_t count = 0, i;
-    uint64_t keys = 0;
+    uint64_t keys = store_count_all(call->store);
     double scale = 1;
     size_t place;
 
-    for (i = 0; i < STORE_DBS; i++)
-        keys += store_count(call->store, i);
     if (!is_complete && totals->keys > 0)
         scale = (double)keys / (double)totals->keys;
     reply_map(reply, 5);

@@ -60,9 +60,8 @@ condition_take(struct members *members, const struct node_id *from,
     condition.report.paused_percent = wire_u8(&reader);
     condition.report.quota_cores = wire_u32(&reader);
     condition.report.trip_ms = wire_u32(&reader);
-    if (!wire_is_done(&reader))
-        condition.report.capacity_bytes = wire_varint(&reader);
-    for (uint32_t i = 0; i < SICKNESS_LAGGARDS && !wire_is_done(&reader); i++)
+    condition.report.capacity_bytes = wire_varint(&reader);
+    for (uint32_t i = 0; i < SICKNESS_LAGGARDS; i++)
         condition.report.laggards[i] = (uint16_t)wire_varint(&reader);
     if (!wire_is_done(&reader)) {
         condition.report.limit_bytes = wire_varint(&reader);

@@ -6,7 +6,6 @@
  */
 #include "node/messages/messages.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"

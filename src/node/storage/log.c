@@ -18,7 +18,6 @@
 #include "node/storage/log.h"
 
 #include "base/err.h"
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/storage.h"
 #include "coord/coord.h"

@@ -80,17 +80,12 @@ key_locks_append(struct cmd_call *call, struct key_list *list,
 }
 
 uint32_t
-key_locks_db_count(const struct cmd_shared *shared)
-{
-    return (uint32_t)settings_int(shared->settings, SETTING_DATABASES);
-}
-
-uint32_t
 key_locks_db_arg(const struct cmd_call *call, struct bytes arg)
 {
     uint32_t count = call->db_count != 0
                          ? call->db_count
-                         : key_locks_db_count(call->env->shared);
+                         : (uint32_t)settings_int(call->env->shared->settings,
+                                                  SETTING_DATABASES);
     int64_t db;
 
     return number_parse_int(arg, &db) && db >= 0 && db < count ? (uint32_t)db

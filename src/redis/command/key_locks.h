@@ -27,8 +27,6 @@ struct named_command {
 /* Add the keys that a command names. Return false if out of memory. */
 WARN_UNUSED bool key_locks_append_command(struct cmd_call *call,
                                           const struct named_command *command);
-/* Return how many databases the setting allows. */
-uint32_t key_locks_db_count(const struct cmd_shared *shared);
 /* Return the database that an argument names, or STORE_DBS if there is none. */
 uint32_t key_locks_db_arg(const struct cmd_call *call, struct bytes arg);
 /* Return the database that COPY or MOVE writes to. */

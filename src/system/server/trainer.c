@@ -1,6 +1,5 @@
 #include "system/server/trainer.h"
 
-#include "base/feature_level.h"
 #include "node/node.h"
 #include "redis/command/command.h"
 #include "storage/store/compression/training.h"

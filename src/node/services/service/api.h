@@ -109,7 +109,7 @@ bool ring_is_twin(const struct ring *ring);
 bool ring_has_home(const struct ring *ring);
 /* See topology/crowding.h. */
 bool ring_has_surplus(const struct ring *ring);
-/* The commit log refuses writes, and the level allows saying so. Worker 0. */
+/* The commit log refuses writes. Worker 0. */
 bool ring_reports_full_log(const struct ring *ring);
 /* What a directive of type number or enum says now. */
 int64_t ring_setting(const struct ring *ring, enum setting id);

@@ -412,7 +412,8 @@ packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
     packer.args[packer.arg_count++] = multi->flags & CMD_ANY_KEYS
                                           ? BYTES_LIT("kula.exec_nested")
                                           : BYTES_LIT("kula.exec");
-    pack_number(&packer, key_locks_db_count(shared));
+    pack_number(&packer,
+                (uint32_t)settings_int(shared->settings, SETTING_DATABASES));
     pack_number(&packer, client->watched_count);
     for (i = 0; i < client->watched_count; i++) {
         const struct watched *watched = &client->watched[i];

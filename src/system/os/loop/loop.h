@@ -86,7 +86,6 @@ struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
 struct ssl_st *loops_new_ssl(struct loops *all, enum loop_tls_role role);
 /* Return true if clients use TLS, and the certificate is not for `host`. */
 bool loops_certificate_misses(struct loops *all, const char *host);
-enum bus_tls loops_bus_tls(const struct loops *all);
 
 struct loop_tls_counts {
     uint64_t failures; /* handshakes, and connections that TLS ended */

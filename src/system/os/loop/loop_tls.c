@@ -29,12 +29,6 @@ loops_swap_tls(struct loops *all, struct loop_tls *tls)
     lock_drop(&all->tls_lock);
 }
 
-enum bus_tls
-loops_bus_tls(const struct loops *all)
-{
-    return atomic_load(&all->bus_tls);
-}
-
 struct tls *
 loops_new_tls(struct loops *all, enum loop_tls_role role, int fd)
 {

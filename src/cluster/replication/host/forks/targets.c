@@ -20,7 +20,6 @@ send_cells(void *context, uint16_t node, const struct cells_message *message)
 
     if (set != NULL && ring_set_member_index(set, node) < 0)
         sets->status.hints_sent++;
-    sets->status.cells_sent += message->cells.size > 0;
     cells_message_write(message, &bytes);
     if (node == sets->self) {
         wire_put_bytes(&sets->sloppy.to_self, buf_bytes(&bytes));

@@ -343,13 +343,14 @@ take_newer_state(const struct ctl *ctl, redisReply **state)
     return value_int(*state, "supported") > supported;
 }
 
-/* Raise the level to the one that `state` offers. */
+/* Raise the level to `level`, which `state` offers. */
 static int
-raise_level(const struct ctl *ctl, const redisReply *state)
+raise_level(const struct ctl *ctl, const redisReply *state, int64_t level,
+            bool is_unblock)
 {
-    const char *words[] = {"KULA.FEATURE", "RAISE", "FORCE"};
+    const char *words[] = {"KULA.FEATURE", is_unblock ? "UNBLOCK" : "RAISE",
+                           "FORCE"};
     const redisReply *blockers = value_find(state, "blockers");
-    int64_t level = value_int(state, "supported");
     redisReply *latest = NULL;
     struct buf skipped = {0};
     int code;
@@ -357,7 +358,7 @@ raise_level(const struct ctl *ctl, const redisReply *state)
     gather_put_strings(blockers, &skipped);
     if (skipped.used > 0)
         fprintf(stderr,
-                "Warning: --force skips members that are down. Make sure that "
+                "Warning: this skips members that are down. Make sure that "
                 "they are stopped:\none that is only cut off can lose "
                 "writes.\n%.*s",
                 (int)skipped.used, skipped.data);
@@ -368,7 +369,8 @@ raise_level(const struct ctl *ctl, const redisReply *state)
      * would then go one level further, which ends the way back. */
     if (code == CTL_OK) code = peer_request(ctl, 1, words, &latest);
     if (code == CTL_OK && value_int(latest, "level") < level)
-        code = peer_request(ctl, ctl->is_forced ? 3 : 2, words, NULL);
+        code = peer_request(ctl, is_unblock || !ctl->is_forced ? 2 : 3, words,
+                            NULL);
     freeReplyObject(latest);
     return code == CTL_OK ? await_level(ctl, level) : code;
 }
@@ -378,19 +380,22 @@ upgrade_run(struct ctl *ctl)
 {
     const char *action = ctl->word_count > 0 ? ctl->words[0] : "status";
     const char *words[] = {"KULA.FEATURE"};
-    bool raises = !strcmp(action, "finalize"), is_old, is_blocked;
+    bool is_unblock = !strcmp(action, "unblock");
+    bool raises = is_unblock || !strcmp(action, "finalize"), is_old, is_blocked;
     redisReply *state = NULL;
+    int64_t level;
     int code;
 
     if (ctl->word_count > 1 || (!raises && strcmp(action, "status") != 0))
         return ctl_usage(ctl);
     code = peer_request(ctl, 1, words, &state);
     is_old = code == CTL_OK && take_newer_state(ctl, &state);
-    raises &= value_int(state, "level") < value_int(state, "supported");
-    is_blocked = raises && (is_old || !ctl->is_forced) &&
+    level = is_unblock ? FEATURE_LEVEL_FLOOR : value_int(state, "supported");
+    raises &= code == CTL_OK && value_int(state, "level") < level;
+    is_blocked = raises && !is_unblock && (is_old || !ctl->is_forced) &&
                  value_count(value_find(state, "blockers")) > 0;
     if (raises && !is_blocked && !ctl->is_dry_run) {
-        code = raise_level(ctl, state);
+        code = raise_level(ctl, state, level, is_unblock);
         freeReplyObject(state);
         state = NULL;
         if (code == CTL_OK) code = peer_request(ctl, 1, words, &state);

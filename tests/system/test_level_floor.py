@@ -8,7 +8,7 @@ from harness import SERVER, TIMEOUT, wait_for
 from releases import (FLOOR_LEVEL, HIGHEST_LEVEL, TOO_OLD, finalize, level,
                       old_server, restore_ring, unpacked)
 
-ADVICE = "kula-ctl upgrade finalize --force"
+ADVICE = "kula-ctl upgrade unblock"
 
 
 def check_data(nodes):
@@ -24,9 +24,10 @@ def await_stalled_raise(node):
              "a member to be DOWN")
 
 
-def force_the_raise(node):
-    await_stalled_raise(node)
-    forced = node.ctl("upgrade", "finalize", "--force", "--yes")
+def force_the_raise(node, is_late=False):
+    if not is_late:
+        await_stalled_raise(node)
+    forced = node.ctl("upgrade", "unblock", "--yes")
     assert forced.returncode == 0, forced.stdout + forced.stderr
 
 
@@ -49,6 +50,8 @@ def waiting_ring(make_ring):
 @pytest.mark.ci
 def test_the_raise_waits_for_a_member_that_is_down(waiting_ring):
     check_data(waiting_ring.start())
+    force_the_raise(waiting_ring[0], is_late=True)
+    check_data(waiting_ring)
     finalize(waiting_ring)
 
 

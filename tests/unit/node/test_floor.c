@@ -115,6 +115,7 @@ CASE(floor, force_does_without_a_dead_member_which_follows_when_it_returns)
                      "is unreachable") != NULL);
     SAYS(client, "KULA.FEATURE RAISE FORCE", "+OK\r\n");
     pump_time(&pump, 10000);
+    SAYS(client, "KULA.FEATURE UNBLOCK", "+OK\r\n"); /* too late to matter */
     SAYS(client, "SET k v", "+OK\r\n");
     pump_run(&pump, 2, FIRST | SECOND, "secret");
     cr_assert(pump_until(&pump, pump_is_whole, 20000));

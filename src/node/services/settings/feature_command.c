@@ -34,9 +34,11 @@ reply_levels(struct reply *reply, const struct ring *ring)
     reply_set_array(reply, blockers, count);
 }
 
-/* FORCE skips dead members: removing one needs the raise to happen first. */
+/* A forced raise skips dead members: removing one needs the raise to happen
+ * first. `level` is next_level(), or the floor. */
 static void
-raise_level(struct reply *reply, struct worker *worker, bool is_forced)
+raise_level(struct reply *reply, struct worker *worker, uint32_t level,
+            bool is_forced)
 {
     struct ring *ring = worker_ring(worker);
     bool is_below_floor =
@@ -49,14 +51,14 @@ raise_level(struct reply *reply, struct worker *worker, bool is_forced)
         reply_error(reply, "LOADING this node is still starting; retry");
         return;
     }
-    if (feature_next_blocker(ring, next_level(ring), is_forced, &index, text)) {
+    if (feature_next_blocker(ring, level, is_forced, &index, text)) {
         reply_errorf(reply, "ERR cannot raise the feature level: %s", text);
         return;
     }
     if (is_below_floor)
         floor_force(ring);
     else
-        feature_propose(ring, FEATURE_LEVEL_MAX);
+        feature_propose(ring, level);
     reply_ok(reply);
 }
 
@@ -68,14 +70,20 @@ control_feature(struct cmd_call *call)
     bool is_raise = call->arg_count > 1 && cmd_arg_is(call, 1, "raise");
     bool is_forced =
         is_raise && call->arg_count > 2 && cmd_arg_is(call, 2, "force");
+    bool is_unblock = call->arg_count > 1 && cmd_arg_is(call, 1, "unblock");
 
-    if (call->arg_count != 1u + is_raise + is_forced) {
-        reply_error(call->reply, "ERR usage: KULA.FEATURE [RAISE [FORCE]]");
+    if (call->arg_count != 1u + is_raise + is_forced + is_unblock) {
+        reply_error(call->reply,
+                    "ERR usage: KULA.FEATURE [RAISE [FORCE] | UNBLOCK]");
         return;
     }
     ring_enter(worker);
     if (is_raise)
-        raise_level(call->reply, worker, is_forced);
+        raise_level(call->reply, worker, next_level(ring), is_forced);
+    else if (is_unblock && floor_is_awaited(ring))
+        raise_level(call->reply, worker, FEATURE_LEVEL_FLOOR, true);
+    else if (is_unblock)
+        reply_ok(call->reply);
     else
         reply_levels(call->reply, ring);
     ring_leave(worker);

@@ -77,7 +77,7 @@ advise(struct ring *ring, const char *blocker, int64_t now_ms)
         line, sizeof(line),
         "upgrade: this node waits to raise the ring to feature level %d, "
         "because %s. Start that member. If it is stopped for good, run "
-        "'kula-ctl upgrade finalize --force'",
+        "'kula-ctl upgrade unblock' at this node",
         FEATURE_LEVEL_FLOOR, blocker);
     ring_log(ring, line);
 }

@@ -214,3 +214,22 @@ CASE(floor, an_older_release_ends_only_a_node_that_is_below_the_floor)
     cr_expect(floor_old_peer(ring_of(&pump, 0)) == NULL);
     pump_end(&pump);
 }
+
+CASE(floor, settings_that_a_dead_member_has_named_do_not_block_for_ever)
+{
+    struct pump pump;
+
+    stop_with(&pump, LEVEL_11);
+    start_first(&pump, 2);
+    for (uint32_t i = 0; i < 2; i++)
+        ring_of(&pump, i)->members->heard_settings_version = UINT64_MAX;
+    pump_time(&pump, 30000);
+    cr_expect(has_logged(&pump, 0, "kula-ctl upgrade unblock"));
+    SAYS(pump_client(&pump, 0, 1), "KULA.FEATURE UNBLOCK", "+OK\r\n");
+    pump_time(&pump, 10000);
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_expect(feature_level(ring_of(&pump, i)) == FEATURE_LEVEL_FLOOR);
+        cr_expect(not(pump_is_loading(&pump, i)));
+    }
+    pump_end(&pump);
+}

@@ -105,15 +105,14 @@ log_raise(struct ring *ring, uint32_t before)
 }
 
 /* A founder is about to publish the highest level. Any other node can judge its
- * peers only once it has taken its number. It may also have missed the raise.
- */
+ * peers only once it has taken its number. */
 static bool
 is_old_ring(const struct ring *ring)
 {
     const struct members *members = ring_members(ring);
 
     return !(ring_is_first_run(ring) && members_is_alone(members)) &&
-           members_has_ring(members) && !members_awaits_settings(members) &&
+           members_has_ring(members) &&
            members_self_number(members) == ring_view(ring)->self;
 }
 
@@ -129,10 +128,13 @@ floor_tick(struct worker *worker)
     if (!floor_is_awaited(ring) || floor_old_peer(ring) != NULL) return;
     ring_enter(worker);
     before = feature_level(ring);
+    /* Newer settings may have the raise. Their only holder may be dead, so
+     * they delay neither the advice nor a forced raise. */
     is_due = before < FEATURE_LEVEL_FLOOR && is_old_ring(ring) &&
              (state_of(ring)->is_forced ||
-              !feature_next_blocker(ring, FEATURE_LEVEL_FLOOR, false, &index,
-                                    blocker));
+              (!feature_next_blocker(ring, FEATURE_LEVEL_FLOOR, false, &index,
+                                     blocker) &&
+               !members_awaits_settings(ring_members(ring))));
     if (is_due) {
         numbered_note_raise(ring, before, env->wall_ms);
         feature_propose(ring, FEATURE_LEVEL_FLOOR);

@@ -38,6 +38,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_OWN_MEMORY "memory is managed automatically"
 #define REASON_OWN_EVICTION "eviction works without samples and needs no tuning"
 #define REASON_OWN_EXPIRY "expiry works within a budget of its own"
+#define REASON_OWN_PACING "background work paces itself"
 #define REASON_OWN_FREEING "freeing never blocks"
 #define REASON_OWN_TABLES "hash tables are managed automatically"
 #define REASON_OWN_LOOP "the event loop needs no tuning"

@@ -438,6 +438,11 @@ CASE(values, redis_names_of_ring_directives_are_synonyms)
                  (char *)"cluster-port"));
 }
 
+CASE(values, background_budget_is_reported_as_ignored)
+{
+    cr_expect(settings_use(SETTING_BACKGROUND_BUDGET) == USE_KEPT);
+}
+
 CASE(values, what_a_ring_was_started_with_stays)
 {
     static const enum setting changeable[] = {SETTING_READ_QUORUM,

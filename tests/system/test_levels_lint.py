@@ -12,9 +12,9 @@ OLD = 11  # so that this file names no such level itself
 @pytest.mark.parametrize("name, text, is_fault", [
     ("src/node/a.c", f"cmd_has_level(shared, FEATURE_LEVEL_{OLD})", True),
     ("src/node/a.h", f"/* From feature level\n * {OLD}, it is sent. */", True),
-    ("utils/docs/a.md", f"Release {0.9} refuses it.", True),
+    ("utils/docs/index.md", f"Release {0.9} refuses it.", True),
     ("src/node/a.c", "cmd_has_level(shared, FEATURE_LEVEL_13)", False),
-    ("utils/docs/a.md", "Release 1.0 has level 12.", False),
+    ("utils/docs/index.md", "Release 1.0 has level 12.", False),
     ("src/storage/decoder.c", f"/* Level {OLD} wrote this. */", False),
     ("utils/CHANGELOG", f"0.9 (feature level {OLD})", False)])
 def test_levels(tmp_path, name, text, is_fault):

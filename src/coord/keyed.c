@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/minority.h"
 #include "coord/one_set/route.h"
 #include "coord/queue/client_order.h"
 #include "coord/route.h"
@@ -69,7 +70,7 @@ belongs_in_set(const struct coord *coord, const struct op *op,
 
     return op->asker.parent == NULL && local_nest_has_met_key(call->env) &&
            sets_status(sets)->total == 1 && sets_is_ordered(sets, 0) &&
-           !is_read_sent_as_write(call);
+           !is_read_sent_as_write(call) && !minority_holds_clients(coord);
 }
 
 /* A script that declares no key starts here, so it needs no quorum unless it
@@ -99,8 +100,12 @@ run_keyless_script(struct coord *coord, struct routing *routing,
 struct outcome
 keyed_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
+    struct outcome outcome;
     uint32_t count;
 
+    if (minority_holds_clients(coord) &&
+        minority_stops(coord, routing, call, &outcome))
+        return outcome;
     (void)cmd_located_keys(call, &count);
     if (UNLIKELY(coord_is_alone(coord)))
         return execute_local(coord, routing, call);

@@ -22,6 +22,14 @@ struct quorum quorum_of_call(const struct coord *coord,
 /* Return true if a conditional write of the command's keys would be safe. */
 bool quorum_has_safe_key(const struct coord *coord,
                          const struct cmd_call *call);
+/* Return true if a node that reaches under half of the owners refuses a command
+ * with this resolved quorum. A strict key has no writer on the other side, and
+ * a quorum of 1 asks for an answer from any node. */
+bool quorum_needs_half(struct quorum quorum, bool is_write);
+/* Return true for a write that counts or claims, and so may not run without a
+ * quorum of owners. With one, it runs like any mergeable write. */
+bool quorum_guards_claim(const struct coord *coord,
+                         const struct cmd_call *call);
 /* The quorums for impact_failing(): for a command, and for the keys of a
  * prefix rule, or of none if that is NULL. */
 struct impact_quorums quorum_needs(const struct coord *coord,

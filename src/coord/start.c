@@ -5,6 +5,7 @@
 
 #include "coord/execute.h"
 #include "coord/keyed.h"
+#include "coord/minority.h"
 #include "coord/one_set/move.h"
 #include "coord/one_set/route.h"
 #include "coord/queue/abandoned.h"
@@ -47,6 +48,11 @@ static struct outcome
 start_keyless(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
+    struct outcome outcome;
+
+    if (minority_holds_clients(coord) &&
+        minority_stops(coord, routing, call, &outcome))
+        return outcome;
     /* A search pauses, so it needs an op on a single node too. */
     if (call->spec->route == CMD_ROUTE_SEARCH)
         return search_run(coord, routing, call);

@@ -23,6 +23,8 @@
       "a reachable primary")                                                   \
     X(NO_QUORUM,   "no_quorum",   50,   RUNS,     ROUTING,                     \
       "a quorum of owners to return")                                          \
+    X(HALF,        "half",        20,   STOPS,    ROUTING,                     \
+      "half of the ring to be reachable")                                      \
     X(REFUSED,     "refused",     2,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\
       "a primary with enough owners")                                             \
     X(ADMISSION,   "admission",   1,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\

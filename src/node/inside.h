@@ -9,6 +9,7 @@
 
 #include "base/lock.h"
 #include "cluster/member/ring_view.h"
+#include "cluster/replication/host/outage.h"
 #include "node/admin/clients.h"
 #include "node/intake.h"
 #include "node/links/bus.h"
@@ -281,6 +282,7 @@ struct ring {
     uint32_t sets_health_epoch;
     int64_t sets_transfer_ms;            /* when no repair was last seen, */
     struct stamp sets_committed_through; /* on all members */
+    struct outage minority_outage;       /* minority.c */
     int64_t sets_forks_ms;        /* until when other nodes may have forks */
     uint64_t sets_transfer_bytes; /* and the bytes received until then */
     uint32_t sets_transfer_slots, sets_transfer_left;

@@ -392,6 +392,15 @@ ring_map_dc(const struct ring_map *map, uint32_t number)
     return map->circle.racks[map->circle.members[index].rack].dc;
 }
 
+uint32_t
+ring_map_rack(const struct ring_map *map, uint32_t number)
+{
+    uint16_t index = circle_find(&map->circle, number);
+
+    ASSERT(index != CIRCLE_NONE);
+    return map->circle.members[index].rack;
+}
+
 const struct ring_list *
 ring_map_target(const struct ring_map *map, uint32_t slot)
 {

@@ -121,6 +121,8 @@ bool ring_map_plans_primaries(const struct ring_map *map);
 bool ring_map_has_member(const struct ring_map *map, uint32_t number);
 /* The hash of a member's data centre. The map must have the member. */
 uint64_t ring_map_dc(const struct ring_map *map, uint32_t number);
+/* A number that only the members of its rack share. Likewise. */
+uint32_t ring_map_rack(const struct ring_map *map, uint32_t number);
 /* Return false also if the map lacks one of the members. */
 bool ring_map_share_rack(const struct ring_map *map, uint32_t a, uint32_t b);
 /* The slot's owners once all joins and changes in progress have finished. */

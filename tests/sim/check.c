@@ -372,6 +372,25 @@ judge_counter(const struct run *run, int64_t sum, int64_t asked_ms,
     }
 }
 
+/* Counters only grow, so no two increments may get the same reply. */
+static void
+check_increment(const struct run *run, uint32_t at, struct verdict *verdict)
+{
+    const struct item *item = run->items[at];
+
+    judge_counter(run, item->total - item->amount, item->invoked_ms,
+                  item->replied_ms, true, verdict);
+    for (uint32_t i = 0; i < at && item->amount > 0; i++) {
+        const struct item *other = run->items[i];
+
+        if (other->kind == ITEM_ADD && other->outcome == OUTCOME_DONE &&
+            other->amount > 0 && other->total == item->total)
+            verdict_add(verdict, "%s at %lld: %lld was given out twice",
+                        run->name, (long long)item->replied_ms,
+                        (long long)item->total);
+    }
+}
+
 static void
 check_counter(const struct run *run, const struct check_rules *rules,
               struct verdict *verdict)
@@ -381,7 +400,10 @@ check_counter(const struct run *run, const struct check_rules *rules,
     for (i = 0; i < run->count; i++) {
         const struct item *item = run->items[i];
 
-        if (item->kind != ITEM_GET || item->outcome != OUTCOME_DONE) continue;
+        if (item->outcome != OUTCOME_DONE) continue;
+        if (item->kind == ITEM_ADD && rules->counts_are_exact)
+            check_increment(run, i, verdict);
+        if (item->kind != ITEM_GET) continue;
         judge_counter(run, item->found ? item->amount : 0, item->invoked_ms,
                       item->replied_ms, rules->reads_are_fresh, verdict);
     }

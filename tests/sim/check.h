@@ -31,6 +31,7 @@ struct check_rules {
     /* nor older than what an earlier read gave: all healthy */
     bool reads_are_linear;
     bool locks_are_exclusive;
+    bool counts_are_exact; /* INCR sees every acknowledged increment */
     /* an acknowledged write is not lost behind one acknowledged before */
     bool keeps_last_write;
     bool keeps_words;       /* nor one that was appended */

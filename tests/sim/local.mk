@@ -77,6 +77,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_lives.c \
 	tests/sim/stories/ring_stories_load.c \
 	tests/sim/stories/ring_stories_log_lines.c \
+	tests/sim/stories/ring_stories_minority.c \
 	tests/sim/stories/ring_stories_nodes.c \
 	tests/sim/stories/ring_stories_outages.c \
 	tests/sim/stories/ring_stories_outnumbered.c \

@@ -547,7 +547,7 @@ take_item(struct ring_client *client, struct item *item, struct bytes reply)
             break;
         case ITEM_DELETE:
         case ITEM_EXISTS: item->found = reply.data[1] == '1'; break;
-        case ITEM_ADD:
+        case ITEM_ADD: item->total = strtoll(reply.data + 1, NULL, 10); break;
         case ITEM_APPEND: break;
         }
     }

@@ -45,6 +45,7 @@ struct item {
     int64_t invoked_ms, replied_ms; /* replied: INT64_MAX while UNKNOWN */
     uint64_t value;                 /* unique among all items; 0: none */
     int64_t amount;                 /* EXPIRING: time to live, ms */
+    int64_t total;                  /* ITEM_ADD: its reply */
     bool found;
     uint32_t text_at, text_size; /* LIST, GET: into history->texts */
 };

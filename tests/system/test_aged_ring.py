@@ -57,6 +57,7 @@ class AgedRing:
         """Each side of a divided ring takes writes. Only the larger one is sure
         to have an owner of every map. Streams would need a quorum."""
         few, node = self.ring[::3], self.ring[1]
+        assert node.ctl("config", "set", "sloppy-quorum", 2).returncode == 0
         self.ring.partition(few)
         wait_for(lambda: all("DOWN" in node.ctl("status").stdout
                              for node in self.ring[1:3]), "the partition")
@@ -64,6 +65,7 @@ class AgedRing:
         self.write(node, kinds=["string", "counter", "hash", "set", "zset"])
         self.ring.heal()
         self.ring.wait_healthy()
+        assert node.ctl("config", "unset", "sloppy-quorum").returncode == 0
 
     def scale_up_and_down(self, meanwhile):
         ring, seeds = self.ring, list(self.ring.seeds)

@@ -273,6 +273,16 @@ def test_full_cache_with_a_disk_tier(make_node, page):
     page.check_layouts("full")
 
 
+def test_a_minority_names_the_setting_for_a_cache(make_ring, page):
+    ring = make_ring(3)
+    admin = start_with_admin(ring)[0]
+    page.driver.get(f"http://{admin.address}/")
+    page.wait_text("#verdict", "^HEALTHY")
+    for node in ring[1:]:
+        node.kill()
+    page.wait_text("#findings", "(?s)fewer than half.*set sloppy-quorum 1")
+
+
 def test_hints_appear_and_are_handed_off(make_ring, traffic, page):
     ring = make_ring(5)
     admin = start_with_admin(ring)[0]

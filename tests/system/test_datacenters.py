@@ -221,6 +221,7 @@ def test_either_serves_when_the_other_is_lost(sites, lose_home):
 @pytest.mark.release
 def test_a_partition_converges_and_counters_add_up(sites):
     ring, east, west = sites
+    assert east[0].ctl("config", "set", "sloppy-quorum", 2).returncode == 0
     ring.partition(east)
     for side in (east, west):
         wait_for(lambda: side[0].info("ring")["ring_nodes_up"] == 3)

@@ -9,6 +9,9 @@ import redis
 from harness import TIMEOUT, wait_for
 from production_ring import production_ring
 
+KEYS = [f"key:{i}" for i in range(24)]
+ERRORS = ("--quorum-error-disconnect", "blocking")
+
 
 def django_cache(ring):
     """Return django-redis, connected through Sentinel with TLS."""
@@ -77,35 +80,91 @@ def test_a_spare_does_not_hide_an_outage(make_ring):
     wait_for(lambda: ring[0].info("replication")["role"] == "unavailable")
 
 
-def in_three_zones(ring):
+def in_zones(ring, count):
     for index, node in enumerate(ring):
-        node.options += ["--rack", f"zone-{index % 3}"]
-    return ring
+        node.options += ["--rack", f"zone-{index % count}"]
+    return ring.start()
 
 
 def codes(node):
     status = json.loads(node.ctl("status", "--json").stdout)
-    return [row["code"] for row in status["findings"] + status["notes"]]
+    return [row["code"] for row in status["findings"]]
 
 
-@pytest.mark.full
-def test_a_cut_off_zone_refuses_commands_with_majority(make_ring):
-    keys = [f"key:{i}" for i in range(12)]
-    ring = in_three_zones(make_ring(6, relay=True)).start()
-    wait_for(lambda: "zone-can-be-stale" in codes(ring[0]))
-    offer = "config set sloppy-quorum majority"
-    assert ring[0].ctl("status").stdout.count(offer) == 1
-    assert ring[0].ctl(*offer.split()).returncode == 0
-    wait_for(lambda: "stale" not in ring[0].ctl("status").stdout)
-    ring[1].client().mset(dict.fromkeys(keys, "old"))
+def serves_get_and_set(node):
+    for key in KEYS:
+        wait_for(lambda: node.call("SET", key, "new"), f"a SET of {key}")
+        assert node.call("GET", key) == "new"
+    assert "in-minority" not in codes(node)
+
+
+def kill_and_use_the_rest(ring, dead):
+    ring[0].client().mset(dict.fromkeys(KEYS, "old"))
+    for key in KEYS:
+        wait_for(lambda: "they agree" in ring[0].ctl("ring", "--key", key).stdout)
+    for node in dead:
+        node.kill()
+    rest = [node for node in ring if node not in dead]
+    for key in KEYS:
+        assert wait_for(lambda: rest[0].call("GET", key)) == "old"
+    for node in rest:
+        serves_get_and_set(node)
+
+
+@pytest.mark.ci
+def test_a_cut_off_zone_serves_nothing_until_it_is_told_to(make_ring):
+    ring = in_zones(make_ring(6, *ERRORS, relay=True), 3)
+    ring[1].client().mset(dict.fromkeys(KEYS, "old"))
     ring.partition([ring[0], ring[3]])
-    for key in keys:
-        wait_for(lambda: ring[1].call("SET", key, "new"))
+    serves_get_and_set(ring[1])
     wait_for(lambda: ring[3].info("replication")["role"] == "unavailable")
-    for key in keys:
+    for key in KEYS:
         for command in ("GET", key), ("SET", key, "lost"):
             with pytest.raises(redis.ResponseError, match="NOQUORUM"):
                 ring[3].call(*command)
+    assert "in-minority" in codes(ring[3])
+    offer = "config set sloppy-quorum 1"
+    assert ring[3].ctl("status").stdout.count(offer) == 1
+    ring[3].ctl(*offer.split())
+    assert wait_for(lambda: ring[3].call("SET", "page", "cached"))
     ring.heal()
     ring.wait_healthy()
-    assert ring[3].client().mget(keys) == ["new"] * len(keys)
+    assert ring[3].client().mget(KEYS) == ["new"] * len(KEYS)
+    assert ring[1].call("GET", "page") == "cached"
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("dead", [(0, 1), (2, 4)])
+def test_five_nodes_serve_without_two(make_ring, dead):
+    ring = in_zones(make_ring(5, *ERRORS), 5)
+    kill_and_use_the_rest(ring, [ring[index] for index in dead])
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("nodes, zone", [(4, 0), (4, 1), (5, 0), (5, 1)])
+def test_two_zones_serve_without_either(make_ring, nodes, zone):
+    ring = in_zones(make_ring(nodes, *ERRORS), 2)
+    kill_and_use_the_rest(ring, ring[zone::2])
+
+
+@pytest.mark.full
+def test_the_last_node_of_a_data_centre_serves_with_the_other(make_ring):
+    ring = make_ring(6, *ERRORS, "--replicas", "east:3 west:3",
+                     "--scope", "local")
+    for index, node in enumerate(ring):
+        node.options += ["--datacenter", "east" if index < 3 else "west"]
+    kill_and_use_the_rest(ring.start(), ring[1:3])
+
+
+@pytest.mark.full
+def test_the_last_node_counts_and_claims_if_it_is_told_to(make_ring):
+    ring = make_ring(3, *ERRORS, "--sloppy-quorum", 1).start()
+    ring[0].call("INCRBY", "visits", 10)
+    kill_and_use_the_rest(ring, ring[1:])
+    for *command, reply in [
+            ("INCR", "visits", 11), ("SADD", "set", "a", 1),
+            ("SREM", "set", "a", 1), ("ZADD", "zset", 1, "a", 1),
+            ("ZREM", "zset", "a", 1), ("HSET", "hash", "a", 1, 1),
+            ("HDEL", "hash", "a", 1), ("DEL", KEYS[0], 1),
+            ("DBSIZE", len(KEYS))]:
+        assert ring[0].call(*command) == reply

@@ -30,7 +30,8 @@ def write_all(node, *command):
 
 
 def test_later_writes_win_and_locks_stay_exclusive(start_ring):
-    ring = start_ring(5, "--quorum-timeout-ms", "1000", relay=True)
+    ring = start_ring(5, "--quorum-timeout-ms", "1000", "--sloppy-quorum", 2,
+                      relay=True)
     ring.partition([ring[3], ring[4]])
     for prefix in ("set", "del"):
         write_all(ring[0], "SET", prefix, "old")

@@ -157,7 +157,7 @@ def test_subscriptions_survive_a_partition(start_ring):
 @pytest.mark.full
 def test_a_write_from_a_partition_invalidates_when_it_merges(start_ring):
     """A client can read the old value between the healing and the merge."""
-    ring = start_ring(5, relay=True)
+    ring = start_ring(5, "--sloppy-quorum", 2, relay=True)
     _, listener = tracked_client(ring[0], ring[0], "BCAST")
     ring.partition(ring[3:])
     for node in ring[3:]:

@@ -144,7 +144,8 @@ def test_partition_shows_both_sides_and_advises_no_removal(make_ring):
     wait_for(lambda: status(ring[0])["headline"].startswith(
         "reads and writes fail on all keys at cache-0; "))
     wait_for(lambda: "At cache-" in findings(ring[0], "working")[0]["text"])
-    assert not any(row["command"] for row in status(ring[0])["findings"])
+    assert {row["code"] for row in status(ring[0])["findings"]
+            if row["command"]} <= {"in-minority"}
 
 
 def test_uneven_racks_weights_and_a_dead_node(make_ring):

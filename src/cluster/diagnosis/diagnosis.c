@@ -1,6 +1,7 @@
 #include "cluster/diagnosis/diagnosis.h"
 
 #include "cluster/diagnosis/outage_report.h"
+#include "ring/half.h"
 
 static bool
 is_awaited(const struct diagnosis_input *input,
@@ -379,6 +380,43 @@ measure_without_rack(const struct diagnosis_input *input,
                           &input->quorums);
 }
 
+/* Return true if the rest of the data centre would be too few to serve. */
+static bool
+is_in_dominant_rack(const struct diagnosis_input *input,
+                    const struct diagnosis_member *lost)
+{
+    struct half half = {.dc = lost->dc};
+
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+
+        if (member->slots == 0) continue;
+        half_add(&half, (struct half_owner){
+                            member->dc, ring_name_hash(bytes_str(member->rack)),
+                            !is_same_rack(lost, member)});
+    }
+    return half.local.on_side > 0 && !half_is_met(&half);
+}
+
+static void
+check_dominant_rack(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+
+    for (uint32_t i = 0; input->needs_half && i < input->member_count; i++) {
+        if (!is_in_dominant_rack(input, &input->members[i])) continue;
+        buf_must_printf(
+            &writer->text,
+            "Losing rack %s would stop all commands, because it has "
+            "more than half of the owners. Add nodes to the other "
+            "racks.",
+            input->members[i].rack);
+        writer_emit(writer, FINDING_RACK_VITAL, 0,
+                    ring_map_slot_count(input->map));
+        return;
+    }
+}
+
 static void
 check_fragility(struct writer *writer)
 {
@@ -394,6 +432,7 @@ check_fragility(struct writer *writer)
         writer_emit(writer, FINDING_NODE_VITAL, 0, slots);
         return;
     }
+    check_dominant_rack(writer);
     for (uint32_t i = 0; i < input->member_count; i++) {
         const struct diagnosis_member *member = &input->members[i];
 

@@ -40,6 +40,7 @@ struct diagnosis_input {
     struct impact_quorums quorums;
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;
+    bool needs_half;          /* fewer owners serve nothing; see ring/half.h */
     bool is_conditional_auto; /* conditional-writes */
     bool will_recover;        /* by itself; see topology/recovery.h */
     bool lacks_one_node;      /* see copies_lack_one_node() */

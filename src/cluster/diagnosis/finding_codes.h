@@ -17,6 +17,7 @@
     X(FLUSH_FAILS, "flush-fails", "failing")                                   \
     X(RULES_FAIL, "rules-fail", "failing")                                     \
     X(VALUES_MISSING, "values-missing", "failing")                             \
+    X(IN_MINORITY, "in-minority", "failing")                                   \
     X(TRANSACTIONS_STUCK, "transactions-stuck", "failing")                     \
     /* They do not, despite an outage */                                       \
     X(NOTHING_FAILS, "nothing-fails", "working")                               \
@@ -98,7 +99,6 @@
     X(BUS_UNENCRYPTED, "bus-unencrypted", "note")                              \
     X(MEMORY_ONLY, "memory-only", "note")                                      \
     X(COMMANDS_REFUSED, "commands-refused", "note")                            \
-    X(ZONE_CAN_BE_STALE, "zone-can-be-stale", "note")                          \
     X(RACK_CHANGED, "rack-changed", "note")                                    \
     X(EVICTION_RULE_OVERRIDDEN, "eviction-rule-overridden", "note")            \
     X(REPLICAS_UNAPPLIED, "replicas-unapplied", "note")                        \

@@ -165,8 +165,13 @@ impact_failing(const struct impact_quorums *quorums,
         [IMPACT_FLUSH] = is_stored && has_w,
     };
 
-    for (uint32_t i = 0; i < IMPACT_CLASSES; i++)
-        failing |= (uint32_t)!works[i] << i;
+    for (uint32_t i = 0; i < IMPACT_CLASSES; i++) {
+        bool is_barred = i == IMPACT_READS || i == IMPACT_LISTING
+                             ? quorums->bars_reads
+                             : quorums->bars_writes;
+
+        failing |= (uint32_t)(is_barred || !works[i]) << i;
+    }
     return failing;
 }
 

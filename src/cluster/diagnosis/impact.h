@@ -11,7 +11,7 @@
 
 enum impact_class {
     IMPACT_READS,
-    IMPACT_BLIND_WRITES,     /* a stand-in can run them: SET, DEL, INCR */
+    IMPACT_BLIND_WRITES,     /* a stand-in can run them: SET, DEL */
     IMPACT_MERGEABLE_WRITES, /* the others, which need an owner: HSET, EXPIRE */
     IMPACT_CONDITIONAL_WRITES,
     /* These two need every slot. */
@@ -28,6 +28,9 @@ struct impact_quorums {
     uint8_t sloppy_r, sloppy_w;
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
+    bool merges_claims; /* INCR and SADD do, even if is_conditional_safe */
+    bool bars_reads,
+        bars_writes;    /* the node reaches under half of the owners */
     bool standins_read; /* a node without the keys may answer a read */
     uint64_t voting_dc; /* see ring_list_electors() */
 };

@@ -2,13 +2,17 @@
 
 static const struct {
     const char *name, *text;
+    const char *unmerged; /* while INCR and SADD need a quorum; NULL: text */
 } classes[IMPACT_CLASSES] = {
-    {"reads", "reads"},
-    {"blind-writes", "plain writes (SET, DEL, INCR)"},
-    {"mergeable-writes", "updates (HSET, SADD, ZADD, EXPIRE)"},
-    {"conditional-writes", "conditional writes (SET NX, lists, scripts)"},
-    {"listing", "KEYS, DBSIZE"},
-    {"flush", "FLUSHDB and FLUSHALL"},
+    {"reads", "reads", NULL},
+    {"blind-writes", "plain writes (SET, DEL, INCR)",
+     "plain writes (SET, DEL)"},
+    {"mergeable-writes", "updates (HSET, SADD, ZADD, EXPIRE)",
+     "updates (HSET, EXPIRE)"},
+    {"conditional-writes", "conditional writes (SET NX, lists, scripts)",
+     "conditional writes (SET NX, INCR, SADD, lists, scripts)"},
+    {"listing", "KEYS, DBSIZE", NULL},
+    {"flush", "FLUSHDB and FLUSHALL", NULL},
 };
 
 const char *
@@ -18,6 +22,17 @@ diagnosis_class_name(enum impact_class which)
 }
 
 /* ---- consequences ---- */
+
+static const char *
+class_text(const struct writer *writer, enum impact_class which)
+{
+    const struct impact_quorums *quorums = &writer->input->quorums;
+
+    return quorums->is_conditional_safe && !quorums->merges_claims &&
+                   classes[which].unmerged != NULL
+               ? classes[which].unmerged
+               : classes[which].text;
+}
 
 static void
 say_classes(struct writer *writer, uint32_t failing)
@@ -31,7 +46,7 @@ say_classes(struct writer *writer, uint32_t failing)
     for (i = 0; i < IMPACT_KEYED_CLASSES; i++) {
         if (!(failing >> i & 1)) continue;
         writer_say_separator(writer, said++, count);
-        writer_say(writer, classes[i].text);
+        writer_say(writer, class_text(writer, i));
     }
     writer->text.data[0] = (char)(writer->text.data[0] - 'a' + 'A');
 }
@@ -66,6 +81,20 @@ report_failures(struct writer *writer, const struct impact *impact)
     writer_end_summary(writer);
     writer_say(writer, ".");
     writer_emit(writer, FINDING_FLUSH_FAILS, done,
+                ring_map_slot_count(writer->input->map));
+}
+
+static void
+report_minority(struct writer *writer)
+{
+    writer_say(writer, "This node reaches fewer than half of the owners");
+    writer_end_summary(writer);
+    writer_say(writer,
+               ". It refuses commands, because the others may be taking "
+               "writes. A cache that must always answer can serve anyway, with "
+               "stale values:");
+    buf_must_printf(&writer->command, "kula-ctl config set sloppy-quorum 1");
+    writer_emit(writer, FINDING_IN_MINORITY, 0,
                 ring_map_slot_count(writer->input->map));
 }
 
@@ -162,8 +191,8 @@ report_margin(struct writer *writer, const struct impact *impact,
 {
     if (impact->affected > 0) {
         if (impact->failing[IMPACT_BLIND_WRITES] > 0) return;
-        writer_say(writer,
-                   "Plain writes (SET, DEL, INCR) still work on all keys.");
+        say_classes(writer, 1U << IMPACT_BLIND_WRITES);
+        writer_say(writer, " still work on all keys.");
         writer_emit(writer, FINDING_PLAIN_WRITES_WORK, 0,
                     ring_map_slot_count(writer->input->map));
         return;
@@ -439,6 +468,7 @@ outage_report(struct writer *writer)
     impact =
         impact_measure(input->map, input->primaries, states, &input->quorums);
     report_failures(writer, &impact);
+    if (input->quorums.bars_writes) report_minority(writer);
     has_failures = report_rules(writer, states, &impact);
     report_margin(writer, &impact,
                   has_failures || input->refusal != REFUSAL_NONE);

@@ -53,6 +53,11 @@ struct ring_view {
      * many of the nodes for which ring_view_is_local_owner() holds. */
     _Atomic uint32_t sloppy_majority;
     _Atomic bool is_outnumbered; /* it reached fewer at the last tick */
+    /* By default, a node that reaches under half of the owners serves no sloppy
+     * key. node/minority.c sets these, and coord/minority.h applies them. */
+    _Atomic bool is_minority;
+    _Atomic bool holds_clients; /* and only that rule stops their commands */
+    _Atomic bool awaits_others; /* sloppy-after-ms has yet to pass */
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 if read-quorum is set above 1 */

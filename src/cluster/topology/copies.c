@@ -6,7 +6,6 @@
 
 #include "cluster/topology/crowding.h"
 #include "cluster/topology/gauges.h"
-#include "cluster/topology/racks.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -390,21 +389,12 @@ add_clause(char *text, size_t size, const char *clause)
                    clause);
 }
 
-static uint32_t
-losses_of(const struct layout *layout, const struct copies_load *load)
-{
-    return load->needs_majority && racks_largest_minority(layout) > 0
-               ? load->losses & ~(uint32_t)COPIES_LOSE_FRESHNESS
-               : load->losses;
-}
-
 static void
 add_losses(uint32_t bits, char *text, size_t size)
 {
     static const char *const losses[] = {
         "MSET is not atomic without multi-key-isolation yes",
-        "pipelines can reorder without pipeline-order strict",
-        "a cut-off zone can be stale without quorum-mode strict"};
+        "pipelines can reorder without pipeline-order strict"};
 
     for (size_t i = 0; i < ARRAY_LEN(losses); i++)
         if (bits >> i & 1) add_clause(text, size, losses[i]);
@@ -415,7 +405,7 @@ copies_add_losses(const struct layout *layout, const struct copies_load *load,
                   char *text, size_t size)
 {
     if (layout->replicas.is_auto && copies_are_divided(layout))
-        add_losses(losses_of(layout, load), text, size);
+        add_losses(load->losses, text, size);
 }
 
 /* Any other number of copies is not the default, and so is a decision. */
@@ -427,11 +417,10 @@ copies_add_division(const struct layout *layout, const struct copies_load *load,
 
     if (!copies_are_divided(layout) || layout->replicas.is_auto ||
         layout->replicas.dc_count > 0 ||
-        layout->replicas.count != RING_AUTO_COPIES ||
-        losses_of(layout, load) == 0)
+        layout->replicas.count != RING_AUTO_COPIES || load->losses == 0)
         return;
     add_clause(text, size, "the keys are divided among the nodes");
-    add_losses(losses_of(layout, load), text, size);
+    add_losses(load->losses, text, size);
     if (!has_advice && count_owners(layout) <= RING_OWNERS_MAX)
         add_clause(text, size,
                    "'kula-ctl replicas auto' keeps every key on every node "

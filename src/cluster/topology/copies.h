@@ -40,7 +40,6 @@ struct copies_traffic {
 enum copies_loss {
     COPIES_LOSE_ISOLATION = 1,
     COPIES_LOSE_ORDER = 2,
-    COPIES_LOSE_FRESHNESS = 4,
 };
 
 /* What a choice depends on, apart from the layout and the members' gauges. */
@@ -49,7 +48,6 @@ struct copies_load {
     uint64_t memory_high; /* the autoscaler's mark; 0: none */
     bool is_crowded;      /* some node has said so; see crowding.h */
     bool needs_three;     /* the ring or a prefix pairs a quorum of 3 with 1 */
-    bool needs_majority;  /* sloppy-quorum majority */
     bool forgets_evictions; /* an operator asks for a new choice */
     uint8_t losses;         /* enum copies_loss */
 };

@@ -44,36 +44,6 @@ racks_describe(const struct members *members, struct buf *text)
     }
 }
 
-uint32_t
-racks_largest_minority(const struct layout *layout)
-{
-    const struct layout_member *end = layout->members + layout->count;
-    uint32_t largest = 0;
-
-    for (const struct layout_member *one = layout->members; one < end; one++) {
-        const struct layout_member *second = NULL;
-        uint32_t in_dc = 0, in_rack = 0;
-        bool has_third = false;
-
-        if (one->target.token_count == 0) continue;
-        for (const struct layout_member *other = layout->members; other < end;
-             other++) {
-            if (other->target.token_count == 0 || other->dc != one->dc)
-                continue;
-            in_dc++;
-            if (other->rack == one->rack)
-                in_rack++;
-            else if (second == NULL)
-                second = other;
-            else
-                has_third |= other->rack != second->rack;
-        }
-        if (!has_third || 2 * in_rack > in_dc) return 0;
-        largest = (uint32_t)max_u64(largest, in_rack);
-    }
-    return largest;
-}
-
 static bool
 is_same_rack(const struct members *members, uint32_t a, uint32_t b)
 {

@@ -19,9 +19,6 @@ enum racks_edit racks_compare(const struct members *members,
 void racks_adopt(const struct members *members, struct layout *draft, bool all);
 /* Append a phrase that names the owners with another rack, if there are any. */
 void racks_describe(const struct members *members, struct buf *text);
-/* Return the most owners that a rack has in the layout's target. Return 0 if a
- * data centre has under three racks, or most of its owners in one. */
-uint32_t racks_largest_minority(const struct layout *layout);
 /* Mark the members in the present rack of `number` that own a slot of the map's
  * target together with another one in it. Return true if `number` is marked. */
 bool racks_find_sharing(const struct members *members,

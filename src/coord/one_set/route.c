@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/minority.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
@@ -129,7 +130,7 @@ must_start_again(const struct coord *coord, const struct op *op,
 {
     if (op->set.must_run_at != RING_NOBODY) return true;
     if (op_is_batch(op) &&
-        (route->primary == RING_NOBODY ||
+        (route->primary == RING_NOBODY || minority_holds_clients(coord) ||
          !sets_is_ordered(coord->ordered.sets, call->key.slot)))
         return true;
     return set_scope_is_lost(coord, op, quorum_of_call(coord, call)) ||

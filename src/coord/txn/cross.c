@@ -9,6 +9,7 @@
  * abandoned attempt has written nothing, unless has_committed says otherwise.
  */
 #include "coord/txn/cross.h"
+#include "coord/minority.h"
 
 #include "base/ticks.h"
 #include "coord/coord_link.h"
@@ -326,8 +327,9 @@ set_flags(struct cross *cross, uint32_t flags)
     cross->needs_room = (flags & CMD_DENYOOM) != 0;
     if (flags & CMD_WRITE) cross->flags |= BRANCH_WRITES;
     if ((call->spec->flags & CMD_WRITE) &&
-        write_class_of(call->spec, call->args, call->arg_count) ==
-            WRITE_CONDITIONAL)
+        (write_class_of(call->spec, call->args, call->arg_count) ==
+             WRITE_CONDITIONAL ||
+         quorum_guards_claim(cross->coord, call)))
         cross->flags |= BRANCH_CONDITIONAL;
 }
 
@@ -343,6 +345,21 @@ await_own_writes(struct cross *cross)
            !cross->is_cancelled)
         cross_sleep(cross, RETRY_MS);
     return place;
+}
+
+/* Return false if this node stays on too small a side to serve the client. */
+static bool
+await_half(struct cross *cross)
+{
+    struct coord *coord = cross->coord;
+    const struct asker *asker = &op_root(cross->op)->asker;
+
+    while (minority_holds_clients(coord) && asker->link == NULL &&
+           minority_bars(coord, asker, &cross->call)) {
+        if (!coord->view->awaits_others || cross->is_cancelled) return false;
+        cross_sleep(cross, RETRY_MS);
+    }
+    return true;
 }
 
 static void
@@ -364,6 +381,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->client.db = cross->op->db;
     cross_reset(cross);
     cross_add_declared_keys(cross);
+    if (!await_half(cross)) cross_abandon(cross, CROSS_FAILED);
     place = await_own_writes(cross);
     if (cross->is_cancelled || abandoned_check_op(coord, cross->op))
         cross_abandon(cross, CROSS_FAILED);
@@ -372,7 +390,8 @@ begin_attempt(struct cross *cross, uint8_t proto)
         cross_abandon(cross, CROSS_FAILED);
     /* Through a relay, it could reach the primary before they do. */
     if (place != OWN_WRITES_ANYWHERE && cross->op->is_write &&
-        quorum_of_call(coord, &cross->call).mode == MODE_STRICT)
+        (quorum_of_call(coord, &cross->call).mode == MODE_STRICT ||
+         quorum_guards_claim(coord, &cross->call)))
         cross_abandon(cross, CROSS_RETRY);
 }
 

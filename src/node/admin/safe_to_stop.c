@@ -17,6 +17,7 @@
 #include "cluster/topology/topology.h"
 #include "config/choices.h"
 #include "node/links/bus.h"
+#include "node/minority.h"
 #include "node/reports/mistakes.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
@@ -220,6 +221,10 @@ check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
         return;
     }
     check_slots(ring, peers, map, reasons);
+    if (reasons->count == 0 && minority_follows_stop(worker))
+        add(reasons, ring_map_slot_count(map),
+            "slots would not be served: fewer than half of the owners would "
+            "remain");
     if (reasons->count == 0 && has_learners(worker))
         add(reasons, ring_map_owned(map, ring_view(ring)->self),
             "slots have new copies that do not count in quorums yet");

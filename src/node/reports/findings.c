@@ -1,4 +1,5 @@
 #include "node/reports/findings.h"
+#include "node/minority.h"
 
 #include "base/memory.h"
 #include "cluster/diagnosis/diagnosis.h"
@@ -266,6 +267,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->replicas = &replicas;
     input->primaries = primaries;
     input->quorums = quorum_needs_of_rule(ring_view(ring), NULL);
+    input->needs_half = minority_needs_half(ring) && !input->quorums.is_strict;
     input->is_conditional_auto =
         ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {

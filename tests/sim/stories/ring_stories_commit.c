@@ -385,6 +385,7 @@ CASE(ring_commit, a_fork_keeps_the_expiring_fields_of_a_locked_hash)
         uint32_t others =
             ~(mask_of(scene.a) | mask_of(scene.b) | 1U << scene.coordinator);
 
+        sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
         cut_off(&scene, 1U << scene.b[i] | (others & -others));
         SAYS_SOON(scene.sim, scene.b[i], with_b(&scene, "SET {?}other 1"),
                   "+OK\r\n");
@@ -716,6 +717,7 @@ write_before_finish(void)
     struct sim *sim = scene.sim;
     struct buf lines = {0};
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     SAYS(sim, 0, with_b(&scene, "MSET {?}d 0 {?}e 0"), "+OK\r\n");
     SAYS(sim, 0, with_b(&scene, "ZADD {?}z 1 a 2 b"), ":2\r\n");
     SAYS(sim, 0, with_b(&scene, "ZADD {?}y 1 a"), ":1\r\n");

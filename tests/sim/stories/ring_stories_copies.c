@@ -279,7 +279,7 @@ CASE(copies, writes_divide_the_ring_only_after_a_busy_minute)
     cr_assert(offer(sim, (struct offered){100, 20, 90}) == 1);
     explains(sim, "writes need more primaries; MSET is not atomic");
     cr_assert(strstr(sim_call(sim, 0, "KULA.EVENTS"),
-                     "without quorum-mode strict") != NULL);
+                     "without pipeline-order strict") != NULL);
     cr_assert(offer(sim, (struct offered){100, 30, 30}) == 0);
     cr_assert(offer(sim, (struct offered){100, 35, 5}) == 1);
     sim_free(sim);

@@ -126,6 +126,7 @@ CASE(ring_counters, two_that_were_begun_apart_add_up)
     struct sim *sim = ring_of(&SLOPPY, 5, 332);
     uint32_t owners[3];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 5, "n", owners);
     SAYS(sim, 0, "INCRBY n 100", ":100\r\n");
     SAYS(sim, 0, "DEL n", ":1\r\n");
@@ -138,6 +139,7 @@ CASE(ring_counters, also_where_something_was_evicted)
     struct sim *sim = ring_of(&SLOPPY, 5, 334);
     uint32_t owners[3], i;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 5, "n", owners);
     SAYS(sim, 0, "SET {n}x v", "+OK\r\n");
     (void)sim_run_for(sim, 10 * 1000);
@@ -159,6 +161,7 @@ CASE(ring_counters, also_where_something_else_expires_in_between)
     struct sim *sim = ring_of(&SLOPPY, 5, 335);
     uint32_t owners[3];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 5, "n", owners);
     SAYS(sim, 0, "SET {n}t v EX 105", "+OK\r\n");
     (void)sim_run_for(sim, 60 * 1000);
@@ -172,6 +175,7 @@ CASE(ring_counters, an_increment_handed_over_with_a_later_one_reaches_all)
     struct sim *sim = ring_of(&SLOPPY, 4, 333);
     uint32_t owners[3], standin = 6, i;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 4, "n", owners);
     for (i = 0; i < 3; i++)
         standin -= owners[i];
@@ -287,6 +291,7 @@ ring_with_old_counter(uint32_t nodes, uint64_t seed)
 {
     struct sim *sim = ring_with_logs(&SLOPPY, nodes, seed, &QUICK);
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     increments(sim, 0, "n", 1);
     SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
     for (int run = 0; run < 2; run++) {
@@ -374,6 +379,7 @@ fork_twice(uint64_t seed, int64_t between_ms, bool is_upgraded)
     uint32_t owners[3];
     size_t shares;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     if (is_upgraded) assume_recent_upgrade(sim, NODES);
     owners_of(sim, NODES, "n", owners);
     increments(sim, 0, "n", 1);
@@ -456,6 +462,7 @@ CASE(ring_counters, one_with_too_many_open_shares_heals)
     struct sim *sim = ring_of(&SLOPPY, NODES, 347);
     uint32_t owners[3];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, NODES, "n", owners);
     SAYS(sim, 0, "SET n 0 EXAT 4000000000", "+OK\r\n");
     increments(sim, 0, "n", 1);
@@ -494,6 +501,7 @@ CASE(ring_counters, a_hint_that_never_merges_is_dropped_after_forget_after)
     struct sim *sim = ring_of(&SLOPPY, NODES, 348);
     uint32_t owners[3], damaged = 0;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     for (uint32_t i = 0; i < NODES; i++)
         SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     owners_of(sim, NODES, "n", owners);

@@ -358,6 +358,7 @@ CASE(ring_evict, a_volatile_policy_never_takes_a_lasting_key_for_evicted)
     struct sim *sim = cache.sim;
     uint32_t owners[3], others, side;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 5, "k", owners);
     others = ~(1U << owners[0] | 1U << owners[1] | 1U << owners[2]);
     side = 1U << owners[2] | (others & -others);

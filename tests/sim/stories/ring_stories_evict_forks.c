@@ -23,6 +23,7 @@ scene_of(const struct sim_ring *ring, const struct sim_log *log)
     struct scene scene = {.sim = ring_with_logs(ring, NODES, 1, log)};
     const uint32_t *owners = scene.owners;
 
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(scene.sim, NODES, "k", scene.owners);
     for (uint32_t i = 0, count = 0; i < NODES; i++) {
         if (i != owners[0] && i != owners[1] && i != owners[2])

@@ -266,6 +266,7 @@ flush_as_a_partition_heals(const struct sim_ring *ring, uint32_t seed)
     uint32_t coordinator = seed % NODES, bridge = (seed + 1) % NODES;
     uint32_t others = ((1U << NODES) - 1) & ~(1U << coordinator);
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     set_keys(sim, 0, OLD_KEYS, "old");
     for (uint32_t i = 0; i < CLIENTS; i++)
         scene.users[i].conn =

@@ -101,6 +101,7 @@ CASE(ring_keys, a_text_here_and_increments_there_end_alike_everywhere)
     char before[32];
     uint32_t i;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     owners_of(sim, 5, "k", owners);
     two = 1u << owners[1] | 1u << owners[2];
     sim_partition(sim, two, 31u & ~two);

@@ -159,6 +159,7 @@ CASE(ring_outages, available_mode_lets_watch_use_a_fork_through_a_relay)
                           store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot);
         uint32_t owners[5], count = 0, node = 0;
 
+        sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
         for (uint32_t i = 0; i < 7; i++) {
             if (ring_list_owns(list, sim_ring_view(sim, i)->self))
                 owners[count++] = i;
@@ -295,6 +296,7 @@ drops(const char *lines, int64_t outage_ms)
     struct sim *sim = scene.sim;
     struct sim_conn *conns[2];
 
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     cut_for(&scene, NOTICED_MS);
     conns[0] = send_unheard(sim, scene.lone, bytes_str(lines));
     conns[1] = send_unheard(sim, scene.others[0], bytes_str(lines));
@@ -397,6 +399,7 @@ CASE(ring_outages, an_abandoned_delete_spares_newer_keys)
         struct scene scene = scene_of(&SLOPPY, 816);
         uint32_t node = i % 3 == 0 ? scene.lone : scene.others[0];
 
+        sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
         if (i >= 4)
             sim_set_setting(scene.sim, SETTING_MULTI_KEY_ISOLATION, "yes");
         /* At first it is sent, and so is in doubt. */
@@ -411,6 +414,7 @@ CASE(ring_outages, an_abandoned_delete_needs_a_quorum)
 {
     struct scene scene = scene_of(&SLOPPY, 817);
 
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     give_up_in_outage(&scene, scene.lone, "DEL k {k}lock\r\n", 1000, LONG_MS);
     SAYS(scene.sim, scene.lone, "GET k", "$3\r\nold\r\n");
     sim_free(scene.sim);

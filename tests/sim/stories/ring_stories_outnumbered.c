@@ -3,9 +3,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "cluster/diagnosis/finding.h"
 #include "node/inside.h"
-#include "node/reports/majority_check.h"
 
 #include <stdio.h>
 
@@ -133,7 +131,7 @@ CASE(outnumbered, explicit_quorums_and_lenient_prefixes_change_nothing)
     SAYS(sim, 0, "KULA.PREFIX SET page: r 1 mode sloppy", OK);
     cut_off(sim, ZONE, 6);
     serves_nothing(sim, 0);
-    SAYS(sim, 0, "CONFIG SET sloppy-quorum 0", OK);
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum 2", OK);
     (void)sim_run_for(sim, 1000);
     has_keys(sim, 0, KEYS, "old");
     cr_assert(is_ready(sim, 0));
@@ -214,49 +212,4 @@ CASE(outnumbered, reads_keep_their_leases)
     cr_assert(gt(u32, sim_ring_view(sim, 5)->lease_ms, 0));
     cr_assert(says(sim, 5, "CONFIG GET sloppy-quorum", "majority"));
     sim_free(sim);
-}
-
-static void
-note_offer(void *self, const struct finding *finding)
-{
-    *(bool *)self = finding->code == FINDING_ZONE_CAN_BE_STALE;
-    if (*(bool *)self)
-        cr_assert(strstr(finding->text, "other zones have failed") != NULL);
-}
-
-static bool
-is_offered(struct sim *sim, uint32_t node)
-{
-    bool is_found = false;
-
-    majority_check(&sim_node(sim, node)->workers[0],
-                   &(struct diagnosis_sink){note_offer, &is_found});
-    return is_found;
-}
-
-CASE(outnumbered, is_offered_only_where_it_stops_a_stale_zone)
-{
-    static const struct {
-        uint32_t nodes, racks;
-        bool is_offered, is_ever_stale;
-    } rings[] = {{6, 3, true, false},
-                 {4, 3, true, false},
-                 {3, 3, false, false},
-                 {6, 2, false, true},
-                 {5, 5, false, false}};
-
-    for (size_t i = 0; i < ARRAY_LEN(rings); i++) {
-        struct sim_ring ring = {.replicas = 3, .racks = rings[i].racks};
-        struct sim *sim = ring_of(&ring, rings[i].nodes, 1);
-
-        (void)sim_run_for(sim, GOSSIP_MS);
-        cr_assert(is_offered(sim, 0) == rings[i].is_offered, "ring %zu", i);
-        SAYS(sim, 0, "CONFIG SET sloppy-quorum majority", OK);
-        (void)sim_run_for(sim, GOSSIP_MS);
-        cr_assert(!is_offered(sim, 1));
-        cr_assert(says(sim, 1, "KULA.STATUS", "zone can be stale") ==
-                      rings[i].is_ever_stale,
-                  "ring %zu", i);
-        sim_free(sim);
-    }
 }

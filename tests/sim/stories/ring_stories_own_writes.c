@@ -151,6 +151,7 @@ scene_with_relay(void)
     struct sim *sim = scene.sim;
     uint32_t node = scene.others[0];
 
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     /* No side has a majority, so none declares the primary DOWN. */
     sim_partition(sim, 1U << scene.others[1], 1U << node | 1U << scene.lone);
     cut_for(&scene, LONG_MS);
@@ -208,6 +209,7 @@ CASE(ring_outages, a_committed_own_write_is_not_sought_in_a_fork)
         struct sim *sim = scene.sim;
         uint32_t node = scene.others[i], other = scene.others[1 - i];
 
+        sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
         sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
         cut_for(&scene, LONG_MS);
         SAYS(sim, node, "SET k new", "+OK\r\n");
@@ -239,6 +241,7 @@ CASE(ring_outages, an_own_write_is_awaited_from_a_holder_out_of_reach)
         struct sim *sim = scene.sim;
         uint32_t node = scene.others[i], other = scene.others[1 - i];
 
+        sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
         sim_partition(sim, 1U << scene.lone, 1U << node);
         cut_for(&scene, LONG_MS);
         SAYS(sim, node, "SET k new", "+OK\r\n");
@@ -320,6 +323,7 @@ CASE(ring_outages, an_mget_finds_own_writes_at_several_standins)
     ring.vnodes = SIM_VNODES;
     ring.racks = 3;
     sim = ring_of(&ring, NODES, 819);
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     do {
         cr_assert(lt(u32, ++at, 10000));
         (void)snprintf(keys[0], sizeof(*keys), "a%u", at);
@@ -350,6 +354,7 @@ ring_of_standins(uint32_t standins[3])
     uint32_t side = 0;
     uint16_t numbers[3];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     cr_assert(ring_map_standins(ring_view_map(sim_ring_view(sim, 0)), slot,
                                 numbers, 3) == 3);
     for (uint32_t node = 0; node < 6; node++) {
@@ -428,6 +433,7 @@ CASE(ring_outages, a_standin_relays_an_isolated_mset)
     uint32_t owners[3], all = scene.away | 1U << scene.lone, at = 0, served = 0;
     char key[16], line[64];
 
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     do {
         (void)snprintf(key, sizeof(key), "k%u", at++);
         owners_of(sim, NODES, key, owners);

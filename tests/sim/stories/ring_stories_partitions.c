@@ -54,6 +54,7 @@ partitioned(uint32_t side, uint64_t seed)
     struct sim *sim = sim_new(&(struct sim_config){
         .seed = seed, .nodes = 5, .workers = 2, .ring = &SLOPPY});
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     becomes_quiet(sim, 5, UP_MS);
     sim_partition(sim, side, 0x18);
     (void)sim_run_for(sim, DETECTED_MS);
@@ -111,6 +112,7 @@ grants_after(const char *setup)
     struct sim *sim = ring_of(&SLOPPY, 5, 303);
     uint32_t grants;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     SAYS(sim, 0, setup, "+OK\r\n");
     (void)sim_run_for(sim, 2000);
     sim_partition(sim, 0x07, 0x18);

@@ -136,6 +136,7 @@ CASE(ring_quorum, a_strict_prefix_of_a_sloppy_ring_is_refused_where_few_are)
     struct sim *sim = ring_of(&SLOPPY, NODES, 405);
     uint32_t owners[3];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     SAYS(sim, 1, "KULA.PREFIX SET lock: mode strict", "+OK\r\n");
     all_say(sim, NODES, "KULA.PREFIX GET lock:",
             "*12\r\n$1\r\nn\r\n$-1\r\n$1\r\nr\r\n$-1\r\n$1\r\nw\r\n$-1\r\n$"

@@ -487,6 +487,7 @@ CASE(write_all, delivers_no_lost_entry_from_a_fork)
         uint32_t side;
 
         begin_six(NULL);
+        sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
         run_stale_write(&STALE_CASES[i]);
         side = 1U << owners[1] | 1U << owners[2] | 1U << an_outsider();
         sim_partition(sim, side, ALL_SIX & ~side);

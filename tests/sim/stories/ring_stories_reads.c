@@ -120,6 +120,7 @@ CASE(ring_reads, what_stand_ins_alone_have_acknowledged_is_there_after_healing)
 
     config.read_quorum = 1;
     sim = ring_of(&config, 5, 210);
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     SAYS(sim, 0, "SET {k}a old", "+OK\r\n");
     SAYS(sim, 0, "SET {k}n 41", "+OK\r\n");
     SAYS(sim, 0, "SET {k}b long", "+OK\r\n");
@@ -156,6 +157,7 @@ CASE(ring_reads, one_of_the_stand_ins_that_acted_may_die)
         struct sim *sim = ring_of(&SLOPPY, 5, 211 + dead);
         char line[32], expected[32];
 
+        sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
         strangers_of(sim, "k", two, &bits);
         sim_partition(sim, bits, 31u & ~bits);
         (void)snprintf(line, sizeof(line), "SET k v%u", dead);

@@ -41,6 +41,7 @@ start(uint64_t seed, const struct sim_log *log)
 {
     struct sim *sim = ring_with_logs(&SLOPPY, NODES, SEEDS + seed, log);
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     for (uint32_t node = 0; node < NODES; node++)
         SAYS(sim, node, "CONFIG SET maxmemory 16mb", OK);
     return split_for(sim, "{k}");

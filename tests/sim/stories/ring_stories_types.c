@@ -33,6 +33,7 @@ scene_of(const struct sim_ring *ring, uint32_t nodes, uint64_t seed,
 
     scene.sim = sim_new(&(struct sim_config){
         .seed = seed, .nodes = nodes, .workers = 2, .ring = ring, .log = log});
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
     becomes_quiet(scene.sim, scene.nodes, UP_MS);
     owners_of(scene.sim, scene.nodes, "k", owners);
     scene.a = owners[0];

@@ -57,7 +57,7 @@ struct use {
     int64_t floor_ms;
     int64_t deleted; /* before this command */
     bool was_absent; /* likewise; only the writer knows */
-    bool is_barred;  /* by sloppy-quorum majority, until the outage ends */
+    bool is_barred;  /* it must be refused until the outage ends */
 };
 
 struct command {
@@ -147,6 +147,31 @@ is_outnumbered(const struct caller *client)
                client->all->world->nodes;
 }
 
+/* No seed has exactly two racks, of which one would count as half. */
+static bool
+is_minority(const struct caller *client)
+{
+    const struct outage *outage = &client->all->outage;
+    const struct ordered_world *world = client->all->world;
+
+    return !outage->needs_majority && !outage->serves_alone &&
+           !outage->serves_in_pairs && !world->ring.is_strict &&
+           2 * (uint32_t)__builtin_popcount(outage->reached[client->node]) <
+               world->nodes;
+}
+
+/* HDEL claims its field. */
+static bool
+is_barred(const struct caller *client, enum kind kind, const struct reg *reg)
+{
+    const struct outage *outage = &client->all->outage;
+    bool guards_claim = kind == DELETE && is_hash(reg) &&
+                        !outage->serves_alone && !outage->serves_in_pairs;
+
+    return is_minority(client) || ((guards_claim || is_outnumbered(client)) &&
+                                   !reaches_quorum(client, reg));
+}
+
 /* ---- Requests ---- */
 
 static struct command *
@@ -165,13 +190,13 @@ add_use(struct caller *client, struct command *command, struct reg *reg)
     char name[NAME_BYTES];
 
     reg->sent += command->kind != READ;
-    *use = (struct use){
-        .reg = reg,
-        .version = command->kind == READ ? reg->floor : reg->sent,
-        .floor_ms = reg->floor_ms,
-        .deleted = reg->deleted,
-        .was_absent = reg->floor <= reg->deleted,
-        .is_barred = is_outnumbered(client) && !reaches_quorum(client, reg)};
+    *use =
+        (struct use){.reg = reg,
+                     .version = command->kind == READ ? reg->floor : reg->sent,
+                     .floor_ms = reg->floor_ms,
+                     .deleted = reg->deleted,
+                     .was_absent = reg->floor <= reg->deleted,
+                     .is_barred = is_barred(client, command->kind, reg)};
     buf_must_printf(&client->out, " %s%s", name_of(reg, name),
                     is_hash(reg) ? " field" : "");
     if (command->kind == DELETE) reg->deleted = reg->sent;
@@ -436,6 +461,7 @@ take_error(struct caller *client, const struct command *command,
                           !is_hash(command->uses[0].reg);
     bool is_served = !all->world->ring.is_strict && is_past_the_wait(client) &&
                      needs_no_owner && !is_outnumbered(client) &&
+                     !is_minority(client) &&
                      __builtin_popcount(all->outage.reached[client->node]) > 1;
 
     is_served |= all->outage.serves_alone && is_past_the_wait(client) &&
@@ -484,10 +510,10 @@ check_barred(struct caller *client, const struct command *command)
         return;
     for (uint32_t i = 0; i < command->use_count; i++) {
         if (command->uses[i].is_barred)
-            ordered_fail(world,
-                         "node %u served a request of kind %d without a quorum "
-                         "or a majority",
-                         client->node, command->kind);
+            ordered_fail(
+                world,
+                "node %u served a request of kind %d on too small a side",
+                client->node, command->kind);
     }
 }
 

@@ -12,8 +12,10 @@
  * With long outages, clients use only the registers of their own node, and:
  *   - Reads, SET NX and HSETNX see the writes that the node has acknowledged.
  *   - From OUTAGE_SLOPPY_MS on, every reply is prompt, and a SET succeeds in
- *     sloppy mode wherever two nodes reach each other. With sloppy-quorum 1,
- *     all but conditional writes succeed at any node.
+ *     sloppy mode wherever half of the nodes reach each other. Fewer serve
+ *     nothing, and HDEL needs a quorum of owners.
+ *   - With sloppy-quorum 2, two nodes are enough for that SET. With 1, all but
+ *     conditional writes succeed at any node.
  *   - With sloppy-quorum majority, that SET needs more than half of the nodes.
  *     Any other side serves no key of which it lacks a quorum of owners.
  *   - No command fails from OUTAGE_RECOVERY_MS after the outage.
@@ -31,11 +33,12 @@ enum {
 
 struct outage {
     int64_t start_ms;
-    int64_t end_ms;      /* the first node or link returns */
-    int64_t healed_ms;   /* the last one does */
-    uint32_t frozen;     /* a bit for each node */
-    bool serves_alone;   /* sloppy-quorum 1, and every node is an owner */
-    bool needs_majority; /* sloppy-quorum majority */
+    int64_t end_ms;       /* the first node or link returns */
+    int64_t healed_ms;    /* the last one does */
+    uint32_t frozen;      /* a bit for each node */
+    bool serves_alone;    /* sloppy-quorum 1, and every node is an owner */
+    bool serves_in_pairs; /* sloppy-quorum 2 */
+    bool needs_majority;  /* sloppy-quorum majority */
     /* The nodes that each one reaches throughout, itself included. */
     uint32_t reached[ORDERED_NODES_MAX];
 };

@@ -55,7 +55,7 @@ struct run {
     struct ordered_world world;
     struct outage_clients *clients;
     struct lease_clients readers;
-    bool is_noisy, is_lone, needs_majority;
+    bool is_noisy, is_lone, serves_in_pairs, needs_majority;
 };
 
 static char replay[96];
@@ -190,6 +190,7 @@ run_long_outage(struct run *run)
     outage.healed_ms =
         outage.end_ms + (roll(run, 2) ? roll(run, STAGGER_MS) : 0);
     outage.serves_alone = run->is_lone;
+    outage.serves_in_pairs = run->serves_in_pairs;
     outage.needs_majority = run->needs_majority;
     start_outage(run, roll(run, ONE_WAY), &outage);
     outage_clients_expect(run->clients, &outage);
@@ -239,6 +240,7 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
     bool is_long = mode == MAJORITY ? seed / 2 % 4 != 0 : mode != SHORT;
     struct run run = {.is_noisy = is_noisy,
                       .is_lone = mode == LONE,
+                      .serves_in_pairs = mode == LONG && seed % 9 < 3,
                       .needs_majority = mode == MAJORITY};
     struct ordered_world *world = &run.world;
 
@@ -271,6 +273,8 @@ run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
         sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "1");
         (void)sim_run_for(world->sim, CALM_MS);
     }
+    if (run.serves_in_pairs)
+        sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "2");
     if (run.needs_majority)
         sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "majority");
     run_outages(&run, is_long, seed % 2 == 1);

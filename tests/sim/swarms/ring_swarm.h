@@ -39,7 +39,8 @@ struct plan {
     uint32_t joiners; /* come while clients are at work */
     bool has_faults, is_strict, has_jumps, keeps_siblings;
     bool keeps_jumps; /* so several clocks are wrong, and expiry has no bound */
-    bool writes_alone; /* W = R = 1; then no memory is lost */
+    bool writes_alone;    /* W = R = 1; then no memory is lost */
+    bool serves_in_pairs; /* sloppy-quorum 2, so counters and sets merge */
     bool heals_itself; /* replace-after is short; nothing else loses a copy */
     bool has_rounds;   /* of anti-entropy: else marks and hints must do */
     int64_t fault_ms;  /* how long there are faults */

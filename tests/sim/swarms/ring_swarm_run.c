@@ -80,6 +80,8 @@ rules_of(const struct plan *plan)
         .reads_are_fresh = is_safe && !plan->has_stale_reads,
         .reads_are_linear = is_safe && !plan->has_stale_reads,
         .locks_are_exclusive = is_safe || !plan->keeps_siblings,
+        .counts_are_exact =
+            is_safe || !(plan->writes_alone || plan->serves_in_pairs),
         .keeps_final_words = is_safe || !plan->keeps_siblings,
         .keeps_last_write =
             is_safe || (plan->nodes <= 3 && !plan->keeps_siblings),
@@ -525,6 +527,12 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
     if (seed % 13 < 3)
         sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "majority");
+    /* It would lower a W that is not 2. */
+    world->plan.serves_in_pairs =
+        seed % 13 >= (with->hints || with->types ? 7 : 10) && !with->quorums &&
+        !with->churn && !with->datacenters && !world->plan.writes_alone;
+    if (world->plan.serves_in_pairs)
+        sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "2");
     /* the oracles tell NOQUORUM from UNCERTAIN */
     sim_set_setting(world->sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     if (is_noisy) sim_be_noisy(world->sim);

@@ -135,8 +135,10 @@ CASE(diagnosis, follows_a_ring_down_to_its_last_node)
         "Restart c3, or restore the network. If it is lost for good, remove "
         "it: kula-ctl remove c3\n");
     fail(&bed, 2);
-    expect(&bed, "Conditional writes (SET NX, lists, scripts) fail on 50.0% "
-                 "of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
+    expect(
+        &bed,
+        "Conditional writes (SET NX, INCR, SADD, lists, scripts) fail on 50.0% "
+        "of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
     expect(&bed, "make sure that they are stopped. Then remove them, which "
                  "loses the data that no live node has: "
                  "kula-ctl remove c2 c3 --force\n");
@@ -154,7 +156,8 @@ CASE(diagnosis, a_restarted_owner_cannot_elect_without_the_absent_one)
     bed_init(&bed, "abcd");
     fail(&bed, 3);
     bed.members[2].is_returning = true;
-    expect(&bed, "Conditional writes (SET NX, lists, scripts) fail on 50.0%");
+    expect(&bed, "Conditional writes (SET NX, INCR, SADD, lists, scripts) fail "
+                 "on 50.0%");
     expect(&bed, "kula-ctl remove c3 --force\n");
     bed.input.quorums.is_strict = true;
     expect(&bed, "Reads and writes fail on 50.0% of the keys.");
@@ -238,8 +241,8 @@ CASE(diagnosis, half_of_the_owners_keep_a_primary_but_elect_none)
         (struct ring_replicas){.dc_count = 2, .dcs = {{0, 2}, {1, 2}}};
     fail(&bed, 2);
     fail(&bed, 3);
-    expect(&bed,
-           "Conditional writes (SET NX, lists, scripts) fail on all keys");
+    expect(&bed, "Conditional writes (SET NX, INCR, SADD, lists, scripts) fail "
+                 "on all keys");
     for (uint32_t slot = 0; slot < SLOTS; slot++)
         bed.primaries[slot] = slot < SLOTS / 4 ? 3 : 2;
     expect(&bed, "scripts) fail on 25.0% of the keys");

@@ -259,7 +259,7 @@ const struct cmd_spec cmd_hash_table[] = {
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_FAST,
      .key_first = 1, .key_last = 1, .key_step = 1,
-     .classify = write_class_update,
+     .classify = write_class_update, .is_claim = true,
      .run = run_hdel, .acl = "write hash fast",
      .key_spec = "RW delete", .since = "2.0.0",
      .complexity = "O(log N) per field",

@@ -135,6 +135,19 @@ packed_locate(struct cmd_call *call)
     return true;
 }
 
+bool
+packed_has_claim(const struct cmd_call *call)
+{
+    struct named_command command;
+    struct packed_reader reader;
+
+    if (!packed_open(&reader, call) || reader.watched_left > 0) return false;
+    while (packed_next_command(&reader, &command)) {
+        if (command.spec->is_claim) return true;
+    }
+    return false;
+}
+
 enum write_class
 packed_classify(const struct bytes *args, uint32_t count)
 {

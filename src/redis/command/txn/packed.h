@@ -69,5 +69,8 @@ void packed_run(struct cmd_call *call);
 bool packed_locate(struct cmd_call *call);
 /* A transaction is mergeable if it watches no key and all its writes are. */
 write_classifier packed_classify;
+/* Return true if one of its commands has cmd_spec.is_claim. With WATCH it is
+ * conditional anyway, and the result is false. */
+bool packed_has_claim(const struct cmd_call *call);
 
 #endif

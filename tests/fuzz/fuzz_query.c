@@ -1,8 +1,9 @@
 /*
  * FT.SEARCH's arguments, one on each line. They are run on a JSON document, and
- * on a hash whose texts are the input itself. No signature may exclude a match.
+ * on a hash whose texts are the input itself. Each dialect reads them in turn.
  */
 #include "redis/command/search/search_reply.h"
+#include "storage/query/tally.h"
 #include "support/documents.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -16,11 +17,26 @@ check_tree(const struct query *query, uint32_t index, uint32_t depth)
     uint32_t child;
 
     ASSERT(index > 0 && index < query->node_count);
-    ASSERT(depth <= 2 * QUERY_DEPTH_MAX + 4);
-    ASSERT(node->field < query->schema->field_count);
+    ASSERT(depth <= 6 * QUERY_DEPTH_MAX + 12);
+    ASSERT(node->field < query->schema->field_count ||
+           (node->field == TERMS_ANY_TEXT && node->kind >= QUERY_TERMS));
     ASSERT(node->kind != QUERY_RANGE || node->vector < query->vector_count);
     for (child = node->first; child != 0; child = query->nodes[child].next)
         check_tree(query, child, depth + 1);
+}
+
+/* Count the sample, and then read the input as another node's tally. */
+static void
+count(struct query *query, struct sample *sample, struct bytes input)
+{
+    struct buf written = {0};
+
+    ASSERT(tally_reset(query));
+    match_count(query, &sample->document);
+    tally_write(query, &written);
+    ASSERT(tally_reset(query) && tally_add(query, buf_bytes(&written)));
+    (void)!tally_add(query, input);
+    buf_deinit(&written);
 }
 
 static void
@@ -33,8 +49,9 @@ apply(struct query *query, struct sample *sample, struct bytes input)
     check_tree(query, query->root, 0);
     ASSERT(query->offset + query->count <= QUERY_RESULTS_MAX);
     ASSERT(sample_read(sample, query->schema) == DOCUMENT_OK);
-    ASSERT(sample_passes_signatures(sample, query));
+    if (query->needs_tally) count(query, sample, input);
     (void)match_document(query, &sample->document);
+    ASSERT(sample_agrees_with_row(sample, query));
     if (field >= 0)
         (void)match_sort_value(query, sample->document.values[field]);
     ASSERT(match_content(query, &sample->document, 0, &content));
@@ -51,14 +68,19 @@ run(const char *definition, struct sample *sample, struct bytes input)
     struct query_error error;
     struct schema *schema = schema_from(definition, &error);
     struct arguments args;
-    struct query *query;
 
     args.count = 0;
     arguments_add(&args, input, '\n');
-    query = query_parse(schema, args.at, args.count, &error);
-    ASSERT((query == NULL) == ascii_starts_with(bytes_str(error.text), "ERR"));
-    if (query != NULL) apply(query, sample, input);
-    query_free(query);
+    for (int dialect = 0; dialect <= QUERY_DIALECT_2; dialect++) {
+        struct query *query =
+            query_parse(schema, key_of_terms(), (enum query_dialect)dialect,
+                        args.at, args.count, &error);
+
+        ASSERT((query == NULL) ==
+               ascii_starts_with(bytes_str(error.text), "ERR"));
+        if (query != NULL) apply(query, sample, input);
+        query_free(query);
+    }
     schema_free(schema);
     sample_deinit(sample);
 }

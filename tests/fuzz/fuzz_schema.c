@@ -18,14 +18,20 @@ read_document(const struct schema *schema)
                                "\"v\":[1e-7,-7e4],\"o\":{\"t\":\"a,b\"}}"
                              : "t=Red foxes,;n=-1.5;v=AAAABBBB;o=");
     if (sample_read(&sample, schema) == DOCUMENT_OK) {
+        struct words words = {0};
+
+        terms_read(&sample.document.terms, &words, schema,
+                   sample.document.values, key_of_terms(), NULL);
+        words_deinit(&words);
         for (i = 0; i < schema->field_count; i++) {
             const struct schema_field *field = &schema->fields[i];
             struct bytes value = sample.document.values[i];
 
-            if (field->type == SCHEMA_TAG || field->type == SCHEMA_TEXT)
-                (void)document_signature(&sample.document, i);
             if (field->type == SCHEMA_VECTOR && value.data != NULL)
-                ASSERT(document_is_vector(field, value));
+                ASSERT(value.size % schema_vector_bytes(field) == 0 &&
+                       document_is_vector(
+                           field,
+                           bytes_of(value.data, schema_vector_bytes(field))));
         }
     }
     sample_deinit(&sample);

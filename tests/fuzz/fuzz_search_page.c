@@ -43,8 +43,10 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const queries[] = {
-        "*;", "*;SORTBY;n;DESC;LIMIT;1;2;", "*;NOCONTENT;LIMIT;0;2000000;",
+        "*;", "*;SORTBY;n;DESC;LIMIT;1;2;WITHSCORES;",
+        "*;NOCONTENT;LIMIT;0;2000000;",
         "*=>[KNN 3 @v $q];PARAMS;2;q;1234;SORTBY;n;LIMIT;1;5;"};
+    static const struct hash_key key;
     static struct coord coord;
     struct wire_reader in = wire_reader(bytes_of(data, min_u64(size, 1 << 16)));
     uint8_t choice = wire_u8(&in);
@@ -61,7 +63,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     search.schema = schema_parse(words, count, &is_temporary, &error);
     count = split(queries[choice % ARRAY_LEN(queries)], words);
-    search.query = query_parse(search.schema, words, count, &error);
+    search.query =
+        query_parse(search.schema, &key, QUERY_DIALECT_1, words, count, &error);
     ASSERT(search.query != NULL);
     failure = take(&coord, &search, in, true);
     while (failure == NULL && page_lacks(&search) > 0)

@@ -34,16 +34,30 @@ schema_from(const char *text, struct query_error *error)
     return schema_parse(args.at, args.count, &is_temporary, error);
 }
 
+static inline const struct hash_key *
+key_of_terms(void)
+{
+    static struct hash_key key;
+
+    hash_key_init(&key, (const uint8_t[32]){1});
+    return &key;
+}
+
+/* The option LEVEL12, if it is first, gives release 1.0's reading. */
 static inline struct query *
 query_from(const struct schema *schema, const char *text, const char *options,
            struct query_error *error)
 {
+    bool is_old = ascii_starts_with(bytes_str(options), "LEVEL12");
     struct arguments args;
 
+    if (is_old) options += 7 + (options[7] == ' ');
     args.at[0] = bytes_str(text);
     args.count = 1;
     arguments_add(&args, bytes_str(options), ' ');
-    return query_parse(schema, args.at, args.count, error);
+    return query_parse(schema, key_of_terms(),
+                       is_old ? QUERY_LEVEL_12 : QUERY_DIALECT_2, args.at,
+                       args.count, error);
 }
 
 /* A value outside any store. It must not move. */
@@ -98,22 +112,31 @@ sample_deinit(struct sample *sample)
     pool_deinit(&sample->pool);
 }
 
-/* Return false if a scan would skip a value that matches one of the leaves. */
+/* Return false if the sample's whole list of terms, which a row would have,
+ * decides a leaf differently from the part that match_document() has listed. */
 static inline bool
-sample_passes_signatures(struct sample *sample, struct query *query)
+sample_agrees_with_row(struct sample *sample, struct query *query)
 {
-    uint32_t i;
+    const struct document *document = &sample->document;
+    struct terms all = {0};
+    bool agrees = true;
 
-    for (i = 1; i < query->node_count; i++) {
+    if (query->has_knn &&
+        document->values[query_knn(query)->field].data == NULL)
+        return true;
+    terms_read(&all, &query->words, query->schema, document->values, query->key,
+               NULL);
+    for (uint32_t i = 1; i < query->node_count; i++) {
         const struct query_node *leaf = &query->nodes[i];
+        struct subject row = {.terms = all.list};
+        struct subject read = {.terms = document->terms.list};
 
-        if (leaf->signature != 0 &&
-            match_leaf(query, leaf, sample->document.values[leaf->field]) &&
-            (leaf->signature &
-             ~document_signature(&sample->document, leaf->field)) != 0)
-            return false;
+        if (leaf->kind == QUERY_TERMS)
+            agrees &=
+                leaf_test(query, leaf, &row) == leaf_test(query, leaf, &read);
     }
-    return true;
+    terms_deinit(&all);
+    return agrees;
 }
 
 #endif

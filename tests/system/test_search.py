@@ -1,7 +1,9 @@
 """Searches through redis-py, on real nodes that fail and fill up."""
 
+import math
 import os
 import random
+import socket
 import statistics
 import struct
 import time
@@ -12,8 +14,9 @@ from redis.commands.search.field import NumericField, TagField, TextField
 from redis.commands.search.query import Query
 
 import resp
-from harness import TIMEOUT, wait_for
+from harness import SERVER, TIMEOUT, wait_for
 from ports import free_port
+from releases import LATEST, finalize, old_server
 
 CACHE_SECONDS = 600 if os.environ.get("KULA_LONG") else 20
 DIMENSIONS, MAXMEMORY = 1536, 48 << 20
@@ -80,6 +83,67 @@ def test_every_node_finds_the_last_write(common_ring):
     assert clients[2].dbsize() == 0
     with pytest.raises(redis.ResponseError, match="no such index"):
         clients[3].ft("books").search("*")
+
+
+def test_every_node_gives_the_best_matches_with_the_same_scores(common_ring):
+    common_ring[0].call(*"FT.CREATE ranked PREFIX 1 r: SCHEMA t TEXT".split())
+    texts = ["cheap memory for old boards", "spare parts"] * 15
+    for number, text in enumerate(texts + ["memory memory"]):
+        common_ring[0].call("HSET", f"r:{number:02}", "t", text)
+    # The word and its stem are two terms. Each is in 16 of 31 documents.
+    damping = 1.2 * (0.25 + 0.75 * 2 / ((15 * 4 + 16 * 2) / 31))
+    best = 2 * math.log(1 + 15.5 / 16.5) * 2 * 2.2 / (2 + damping)
+    scores = set()
+    for node in common_ring:
+        found = node.client().ft("ranked").search(
+            Query("memory").with_scores().paging(0, 12))
+        assert ids(found) == ["r:30"] + [f"r:{2 * n:02}" for n in range(11)]
+        scores.add(float(found.docs[0].score))
+    assert list(scores) == [pytest.approx(best, rel=1e-9)]
+    common_ring[0].call("FT.DROPINDEX", "ranked", "DD")
+
+
+def test_the_default_dialect_and_the_replies_for_glide(start_node):
+    node = start_node()
+    node.call(*"FT.CREATE i SCHEMA name TEXT note TEXT".split())
+    node.call("HSET", "k", "name", "oak chair", "note", "suits any table")
+    search = "FT.SEARCH", "i", "@name:oak table", "NOCONTENT"
+    assert node.call(*search) == [0]
+    assert node.call(*search, "DIALECT", 2) == [1, "k"]
+    node.call("CONFIG", "SET", "search-default-dialect", 2)
+    assert node.call(*search, "DIALECT", 1) == [0]
+    with socket.create_connection((node.host, node.port), TIMEOUT) as glide:
+        glide.sendall(b"HELLO 3\r\nCLIENT SETINFO LIB-NAME GlidePy\r\n"
+                      b"FT.SEARCH i '@name:oak table' NOCONTENT\r\nQUIT\r\n")
+        with glide.makefile("rb") as replies:
+            assert replies.read().endswith(b"*2\r\n:1\r\n$1\r\nk\r\n+OK\r\n")
+
+
+@pytest.mark.full
+def test_a_mixed_ring_answers_as_the_old_release_until_finalize(make_ring):
+    ring = make_ring(3)
+    for node in ring:
+        node.server = old_server(LATEST)
+        node.start(wait=False)
+    ring.wait_healthy()
+    ring[0].call(*"FT.CREATE i SCHEMA name TEXT note TEXT".split())
+    ring[0].call("HSET", "a", "name", "oak chair", "note", "suits any table")
+    ring[0].call("HSET", "b", "name", "oak table")
+    search = "FT.SEARCH", "i", "@name:oak table", "NOCONTENT"
+    noindex = "FT.CREATE j SCHEMA n NUMERIC NOINDEX".split()
+    for node in ring:
+        node.stop()
+        node.server = SERVER
+        node.start()
+        ring.wait_healthy()
+        assert [each.call(*search) for each in ring] == [[2, "a", "b"]] * 3
+        for command in noindex, (*search, "WITHSCORES"):
+            with pytest.raises(redis.ResponseError, match="finalize"):
+                node.call(*command)
+    finalize(ring)
+    assert [node.call(*search) for node in ring] == [[1, "b"]] * 3
+    assert ring[0].call("FT.SEARCH", "i", "table", "NOCONTENT") == [2, "b", "a"]
+    ring[0].call(*noindex)
 
 
 def test_a_cluster_client_searches_the_whole_ring(make_ring):

@@ -166,10 +166,10 @@ def test_limits_spare_the_last_name_of_a_definition(start_node):
     temporary = "TEMPORARY", 9
     create_all(node, [("only", *temporary, *TAGS)] + [
         (f"s{i}", "SCHEMA", f"f{i}", "TAG") for i in range(255)])
-    refuses(node.call, "256 different", "FT.CREATE", "more", *BOOKS)
+    node.call("FT.CREATE", "the 257th", *BOOKS)
     same = "SCHEMA", "f0", "TAG"
     create_all(node, [(name, *temporary, *same) for name in ("older", "newer")]
-               + [(f"n{i}", *same) for i in range(1024 - 258)])
+               + [(f"n{i}", *same) for i in range(1024 - 259)])
     for dropped in "older", "newer":
         before = set(names(node))
         node.call("FT.CREATE", f"after {dropped}", *same)

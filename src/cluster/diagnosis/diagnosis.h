@@ -42,6 +42,7 @@ struct diagnosis_input {
     uint32_t rule_count;
     bool needs_half;          /* fewer owners serve nothing; see ring/half.h */
     bool is_conditional_auto; /* conditional-writes */
+    bool has_indexes;         /* for search */
     bool will_recover;        /* by itself; see topology/recovery.h */
     bool lacks_one_node;      /* see copies_lack_one_node() */
     enum refusal refusal;     /* of this node */

@@ -14,6 +14,7 @@
     X(UNKNOWN, "unknown", "")                                                  \
     /* Commands fail */                                                        \
     X(COMMANDS_FAIL, "commands-fail", "failing")                               \
+    X(SEARCH_FAILS, "search-fails", "failing")                                 \
     X(FLUSH_FAILS, "flush-fails", "failing")                                   \
     X(RULES_FAIL, "rules-fail", "failing")                                     \
     X(VALUES_MISSING, "values-missing", "failing")                             \

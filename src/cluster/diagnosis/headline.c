@@ -115,7 +115,8 @@ weight_of(struct datum finding)
     size_t classes = datum_count(datum_find(finding, "failing"));
 
     if (code == FINDING_NOTHING_FAILS) return WEIGHT_WORKING;
-    if (code == FINDING_FLUSH_FAILS) return WEIGHT_FLUSH;
+    if (code == FINDING_FLUSH_FAILS || code == FINDING_SEARCH_FAILS)
+        return WEIGHT_FLUSH;
     if (code == FINDING_VALUES_MISSING) return WEIGHT_MISSES;
     if (code == FINDING_COPY_UNWRITABLE ||
         datum_is(finding, "kind", "unusable"))

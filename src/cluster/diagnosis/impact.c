@@ -177,17 +177,25 @@ impact_failing(const struct impact_quorums *quorums,
 
 /* A returning owner may be why there is no primary. It counts again once there
  * is one, or when all owners have answered. */
+static struct impact_side
+side_of(const struct scene *scene, const struct ring_list *list, uint32_t up,
+        uint32_t stores)
+{
+    bool all_vote = scene->primary != 0 || size_of(up) == list->count;
+
+    return (struct impact_side){.map = scene->map,
+                                .list = list,
+                                .up = up,
+                                .doubted = all_vote ? 0 : scene->returning,
+                                .standins = stores - size_of(up),
+                                .has_primary = (up & scene->primary) != 0};
+}
+
 static uint32_t
 failing_classes(const struct scene *scene, const struct ring_list *list,
                 uint32_t up, uint32_t stores)
 {
-    bool all_vote = scene->primary != 0 || size_of(up) == list->count;
-    const struct impact_side side = {.map = scene->map,
-                                     .list = list,
-                                     .up = up,
-                                     .doubted = all_vote ? 0 : scene->returning,
-                                     .standins = stores - size_of(up),
-                                     .has_primary = (up & scene->primary) != 0};
+    const struct impact_side side = side_of(scene, list, up, stores);
 
     return impact_failing(scene->quorums, &side);
 }
@@ -217,10 +225,13 @@ add_slots(const struct scene *scene, const struct ring_list *list,
           struct impact *impact, uint32_t *risks)
 {
     uint32_t up = 0, failing, i;
+    struct impact_side side;
 
     for (i = 0; i < list->count; i++)
         up |= (uint32_t)(states[list->owners[i]] != IMPACT_UNREACHABLE) << i;
-    failing = failing_classes(scene, list, up, scene->stores);
+    side = side_of(scene, list, up, scene->stores);
+    failing = impact_failing(scene->quorums, &side);
+    if (!can_commit(scene->quorums, &side)) impact->leaderless += slots;
     for (i = 0; i < IMPACT_CLASSES; i++)
         impact->failing[i] += (failing >> i & 1) * slots;
     if (size_of(up) < list->count) impact->degraded += slots;

@@ -54,6 +54,7 @@ enum impact_state {
 struct impact {
     uint32_t failing[IMPACT_CLASSES]; /* slots */
     uint32_t affected;                /* slots where any keyed class fails */
+    uint32_t leaderless;              /* slots that can have no primary */
     uint32_t degraded;                /* slots with an unreachable owner */
     uint32_t at_risk; /* the most slots that one more failure would affect */
 };

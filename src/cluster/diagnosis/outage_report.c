@@ -71,6 +71,13 @@ report_failures(struct writer *writer, const struct impact *impact)
         writer_say(writer, ".");
         writer_emit(writer, FINDING_COMMANDS_FAIL, failing, slots);
     }
+    if (writer->input->has_indexes && impact->leaderless > 0) {
+        writer_say(writer, "All searches fail");
+        writer_end_summary(writer);
+        writer_say(writer, ", because they need every slot.");
+        writer_emit(writer, FINDING_SEARCH_FAILS, 0,
+                    ring_map_slot_count(writer->input->map));
+    }
     if (impact->failing[IMPACT_FLUSH] == 0) return;
     done = 1U << IMPACT_FLUSH;
     if (impact->failing[IMPACT_LISTING] > 0) {

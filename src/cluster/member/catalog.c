@@ -25,6 +25,7 @@ struct catalog {
     uint64_t highest; /* version issued or seen */
     _Atomic uint64_t generation;
     _Atomic bool records_trims;
+    _Atomic bool is_compared;
 };
 
 struct catalog *
@@ -409,6 +410,18 @@ catalog_put_adopted(struct catalog *catalog, struct buf *change)
                                              .value = old->value});
     }
     lock_drop(&catalog->lock);
+}
+
+void
+catalog_note_comparison(struct catalog *catalog)
+{
+    catalog->is_compared = true;
+}
+
+bool
+catalog_is_compared(const struct catalog *catalog)
+{
+    return catalog->is_compared;
 }
 
 void

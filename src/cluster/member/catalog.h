@@ -92,6 +92,9 @@ void catalog_put_adopted(struct catalog *catalog, struct buf *change);
 /* From now on, record which tombstones are dropped. The catalog must have been
  * in sync with its ring, or it would end the old records that it lacks. */
 void catalog_record_trims(struct catalog *catalog, bool is_on);
+/* Until this process has compared it with a peer's, it may lack any record. */
+void catalog_note_comparison(struct catalog *catalog);
+bool catalog_is_compared(const struct catalog *catalog);
 /* Remove a kind from this node only. Peers that have it will send it again. */
 void catalog_forget(struct catalog *catalog, enum catalog_kind kind);
 

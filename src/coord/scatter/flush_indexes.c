@@ -1,20 +1,24 @@
 #include "coord/scatter/flush_indexes.h"
 
 #include "coord/op.h"
+#include "coord/search/state.h"
 #include "redis/command/search/definitions.h"
 
 struct outcome
 flush_indexes(struct coord *coord, struct op *op)
 {
     struct buf change = {0};
+    struct outcome outcome = outcome_of(op, OUTCOME_DONE);
+    bool must_ask = search_may_lack_definitions(coord, op);
 
     if ((op->spec->route == CMD_ROUTE_FLUSH_DB && op->db != 0) ||
-        !definitions_drop(coord->env, BYTES_LIT(""), &change))
-        return outcome_of(op, OUTCOME_DONE);
-    op_set_step(coord, op, STEP_RETRY);
-    op_set_step(coord, op, STEP_SEARCH);
-    coord->search_effects->ask_peers(coord->effects.self, TOPIC_CATALOG_MERGE,
-                                     buf_bytes(&change), op->id);
+        (op->search != NULL && op->search->stage == SEARCH_PUBLISHING))
+        return outcome;
+    if (must_ask || definitions_drop(coord->env, BYTES_LIT(""), &change)) {
+        op_set_step(coord, op, STEP_RETRY);
+        outcome = must_ask ? search_catch_up(coord, op)
+                           : search_publish(coord, op, buf_bytes(&change));
+    }
     buf_deinit(&change);
-    return outcome_none();
+    return outcome;
 }

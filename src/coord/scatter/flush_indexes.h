@@ -8,7 +8,8 @@
 
 #include "coord/state.h"
 
-/* Every set has flushed some database, and the op has its reply. */
+/* Every set has flushed some database, and the op has its reply. Call it again
+ * when the op is resumed. */
 WARN_UNUSED struct outcome flush_indexes(struct coord *coord, struct op *op);
 
 #endif

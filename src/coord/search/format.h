@@ -3,11 +3,15 @@
  *
  *     KULA.SEARCH head index keys query [option ...]
  *
- *     head    u64 hash of the schema | u32 wanted | u8 1 to read the results |
- *             bitmap of slots
- *     keys    bytes name ...; empty for all keys
- *     reply   '#' | u64 total | u64 malformed | hit ..., the best one first
+ *     head    u64 hash of the schema | u32 wanted | u8 flags | bitmap of slots
+ * | the index's tally (query/tally.h), if the scores need one flags   1: read
+ * the results; 2: count; 4 times the default dialect keys    bytes name ...;
+ * empty for all keys reply   '#' | u64 total | u64 malformed | hit ..., the
+ * best one first
+ *             '#' | the tally of the slots, if it was asked to count
  *     hit     bytes key | bytes sort value | bytes content | bytes distance
+ *
+ * Below feature level 13 the dialect is 0, and nothing is counted.
  *
  * A distance is that of KNN, as match_sort_number() gives it, or empty. A reply
  * may also be an error, SEARCH_STALE or PARTS_UNANSWERED.
@@ -22,6 +26,8 @@
 #define COORD_SEARCH_FORMAT_H
 
 #include "bus/wire.h"
+#include "storage/query/query.h"
+#include "storage/store/reclaim.h"
 
 enum {
     SEARCH_ARG_HEAD = 1,
@@ -39,8 +45,9 @@ enum { SEARCH_TAG = '#' };
 struct search_head {
     uint64_t schema_hash;
     uint32_t wanted;
-    bool reads;
-    struct bytes bitmap;
+    bool reads, counts;
+    enum query_dialect dialect;
+    struct bytes bitmap, tally;
 };
 
 struct search_hit {
@@ -52,8 +59,10 @@ search_put_head(struct buf *out, const struct search_head *head)
 {
     wire_put_u64(out, head->schema_hash);
     wire_put_u32(out, head->wanted);
-    wire_put_u8(out, head->reads);
+    wire_put_u8(
+        out, (uint8_t)(head->reads | head->counts << 1 | head->dialect << 2));
     wire_put_raw(out, head->bitmap);
+    wire_put_raw(out, head->tally);
 }
 
 /* The bitmap is empty if the head is malformed. */
@@ -62,11 +71,16 @@ search_read_head(struct bytes bytes)
 {
     struct wire_reader reader = wire_reader(bytes);
     struct search_head head = {.schema_hash = wire_u64(&reader)};
+    uint8_t flags;
 
     head.wanted = wire_u32(&reader);
-    head.reads = wire_u8(&reader) != 0;
-    head.bitmap = wire_rest(&reader);
-    if (reader.is_bad) head.bitmap.size = 0;
+    flags = wire_u8(&reader);
+    head.reads = flags & 1;
+    head.counts = flags & 2;
+    head.dialect = (enum query_dialect)min_u64(flags >> 2, QUERY_DIALECT_2);
+    head.bitmap = wire_take(&reader, SLOT_COUNT / 8);
+    head.tally = wire_rest(&reader);
+    if (reader.is_bad || flags >> 2 > QUERY_DIALECT_2) head.bitmap.size = 0;
     return head;
 }
 

@@ -6,8 +6,11 @@
 
 #include "redis/command/search/search_reply.h"
 #include "storage/query/match.h"
+#include "storage/query/tally.h"
 
 #include <stdlib.h>
+
+#define MALFORMED "ERR malformed reply from another node"
 
 /* The rest of one primary's reply. */
 struct source {
@@ -41,6 +44,14 @@ compare_hits(const void *left, const void *right)
 
     return match_compare(a->query, a->hit.sort, a->hit.key, b->hit.sort,
                          b->hit.key);
+}
+
+static int
+compare_keys(const void *left, const void *right)
+{
+    const struct page_hit *a = left, *b = right;
+
+    return bytes_compare(a->hit.key, b->hit.key);
 }
 
 static void
@@ -122,7 +133,7 @@ merge_end(struct merge *merge, bool fits)
     for (uint32_t i = 0; i < merge->count; i++)
         is_bad |= merge->sources[i].reader.is_bad;
     mem_free(merge->sources);
-    if (is_bad) return "ERR malformed reply from another node";
+    if (is_bad) return MALFORMED;
     return fits ? NULL : SEARCH_TOO_LARGE;
 }
 
@@ -138,6 +149,21 @@ order_nearest(struct page *page, const struct query *query)
     if (skipped == 0) return;
     all->used -= skipped * sizeof(struct page_hit);
     memmove(all->data, page_hits(all) + skipped, all->used);
+}
+
+const char *
+page_take_tallies(struct search *search, const struct parts *parts)
+{
+    struct query *query = search->query;
+
+    if (!tally_reset(query)) return SEARCH_TOO_LARGE;
+    for (uint32_t i = 0; i < parts->count; i++)
+        if (!tally_add(query, buf_rest(&parts->part[i].reply, 1)))
+            return MALFORMED;
+    if (query->words.has_failed) return SEARCH_TOO_LARGE;
+    tally_write(query, &search->tally);
+    tally_free(query);
+    return NULL;
 }
 
 const char *
@@ -170,6 +196,26 @@ page_take_listing(struct coord *coord, struct search *search,
     return NULL;
 }
 
+/* A neighbour whose vector has changed may no longer be among the nearest. Drop
+ * it, so that they are listed again. */
+static void
+drop_moved(struct page *page, size_t asked)
+{
+    struct page_hit *listed = page_hits(&page->candidates);
+    struct page_hit *hits = page_hits(&page->hits);
+    size_t kept = 0;
+
+    if (asked > 1) qsort(listed, asked, sizeof(*listed), compare_keys);
+    for (size_t i = 0; i < page_count(&page->hits); i++) {
+        const struct page_hit *old =
+            bsearch(&hits[i], listed, asked, sizeof(*listed), compare_keys);
+
+        if (old != NULL && bytes_equal(old->hit.distance, hits[i].hit.distance))
+            hits[kept++] = hits[i];
+    }
+    page->hits.used = kept * sizeof(*hits);
+}
+
 const char *
 page_take_fetched(struct coord *coord, struct search *search,
                   struct parts *parts)
@@ -180,6 +226,7 @@ page_take_fetched(struct coord *coord, struct search *search,
     bool fits = merge_begin(coord, search, parts, &merge) &&
                 merge_into(&merge, 0, asked, &page->hits);
 
+    if (search->query->has_knn) drop_moved(page, asked);
     page->used += asked;
     page->total -=
         min_u64(page->total, before + asked - page_count(&page->hits));

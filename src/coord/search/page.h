@@ -33,6 +33,7 @@ uint32_t page_wanted(const struct search *search);
 
 /* These take the parts' replies, which all begin with SEARCH_TAG. They return
  * an error text, or NULL. */
+const char *page_take_tallies(struct search *search, const struct parts *parts);
 const char *page_take_listing(struct coord *coord, struct search *search,
                               struct parts *parts);
 const char *page_take_fetched(struct coord *coord, struct search *search,

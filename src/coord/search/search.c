@@ -13,6 +13,7 @@
 #include "coord/scatter/reply_merge.h"
 #include "coord/search/page.h"
 #include "redis/command/search/definitions.h"
+#include "redis/command/search/names.h"
 #include "redis/command/search/search_reply.h"
 #include "redis/resp/quorum_error.h"
 #include "storage/store/moving.h"
@@ -32,6 +33,13 @@ static bool
 is_info(const struct op *op)
 {
     return strcmp(op->spec->name, "ft.info") == 0;
+}
+
+static bool
+is_on_names(const struct op *op)
+{
+    return strcmp(op->spec->name, "ft.create") == 0 ||
+           strcmp(op->spec->name, "ft._list") == 0;
 }
 
 static bool
@@ -60,9 +68,8 @@ query_args(const struct op *op, const struct cmd_call *call,
 static int64_t
 time_left_ms(const struct coord *coord, const struct search *search)
 {
-    if (search->query == NULL || search->query->timeout_ms == 0)
-        return INT64_MAX;
-    return search->query->timeout_ms - (coord_now(coord) - search->began_ms);
+    if (search->timeout_ms == 0) return INT64_MAX;
+    return search->timeout_ms - (coord_now(coord) - search->began_ms);
 }
 
 /* Return an outcome if nobody wants the result. A write runs without its
@@ -141,39 +148,15 @@ fails_too_long(struct coord *coord, struct op *op)
 /* ---- definitions ---- */
 
 static struct outcome
-ask_peers(struct coord *coord, struct op *op, enum peer_topic topic,
-          struct bytes question)
-{
-    op_set_step(coord, op, STEP_SEARCH);
-    coord->search_effects->ask_peers(coord->effects.self, topic, question,
-                                     op->id);
-    return outcome_none();
-}
-
-/* Afterwards, this node and its peers know each other's definitions. */
-static struct outcome
-catch_up(struct coord *coord, struct op *op)
-{
-    char digest[sizeof(uint64_t)];
-
-    op->search->stage = SEARCH_IDLE;
-    op->search->has_caught_up = true;
-    bytes_put_little(digest, catalog_digest(coord->env->shared->catalog),
-                     sizeof(digest));
-    return ask_peers(coord, op, TOPIC_CATALOG_COMPARE,
-                     bytes_of(digest, sizeof(digest)));
-}
-
-static struct outcome
 drop_definition(struct coord *coord, struct op *op, const struct cmd_call *call)
 {
     struct buf change = {0};
     struct outcome outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
 
-    op->search->stage = SEARCH_DROPPING;
+    op->search->stage = SEARCH_PUBLISHING;
     op_mark(op, OP_HAS_RUN);
     if (definitions_drop(coord->env, call->args[1], &change))
-        outcome = ask_peers(coord, op, TOPIC_CATALOG_MERGE, buf_bytes(&change));
+        outcome = search_publish(coord, op, buf_bytes(&change));
     buf_deinit(&change);
     return outcome;
 }
@@ -186,14 +169,25 @@ reply_unknown(const struct op *op, const struct cmd_call *call)
     if (is_ft_search(op)) {
         reply_errorf(call->reply, "%.*s: no such index",
                      (int)min_u64(name.size, 200), name.data);
+    } else if (is_info(op)) { /* programs look for either phrase */
+        reply_error(call->reply, "Unknown index name: index not found");
     } else {
         reply_error(call->reply, "Unknown index name");
     }
 }
 
+static enum query_dialect
+default_dialect(const struct cmd_shared *shared)
+{
+    if (!cmd_has_level(shared, FEATURE_LEVEL_13)) return QUERY_LEVEL_12;
+    return settings_int(shared->settings, SETTING_SEARCH_DEFAULT_DIALECT) == 2
+               ? QUERY_DIALECT_2
+               : QUERY_DIALECT_1;
+}
+
 /* Check the user, and parse the query. Return false after an error reply. */
 static bool
-prepare(struct op *op, struct cmd_call *call)
+prepare(const struct coord *coord, struct op *op, struct cmd_call *call)
 {
     struct search *search = op->search;
     struct query_error error;
@@ -207,9 +201,10 @@ prepare(struct op *op, struct cmd_call *call)
     if (!definitions_permit(call, search->schema,
                             op->is_write ? USER_WRITE : USER_READ))
         return false;
-    search->query = query_parse(search->schema, args, count, &error);
-    if (search->query == NULL) reply_error(call->reply, error.text);
-    return search->query != NULL;
+    search->dialect = default_dialect(coord->env->shared);
+    if (search_parse(coord, search, args, count, &error)) return true;
+    reply_error(call->reply, error.text);
+    return false;
 }
 
 /* ---- rounds ---- */
@@ -264,7 +259,10 @@ add_part(struct parts *parts, const struct op *op, const struct cmd_call *call,
     struct part *part = parts_add(parts, primary->number);
     uint8_t bitmap[SLOT_COUNT / 8];
     struct search_head asked = {.schema_hash = search->schema_hash,
-                                .bitmap = bytes_of(bitmap, sizeof(bitmap))};
+                                .counts = search->stage == SEARCH_COUNTING,
+                                .dialect = search->dialect,
+                                .bitmap = bytes_of(bitmap, sizeof(bitmap)),
+                                .tally = buf_bytes(&search->tally)};
     struct buf head = {0};
     const struct bytes *args;
     uint32_t count = query_args(op, call, &args);
@@ -424,22 +422,43 @@ repeat_or_fail(struct coord *coord, struct op *op)
     /* A comparison can move whole catalogs, so they become rare. */
     if (is_stale && !coord_is_alone(coord) &&
         (search->failures & (search->failures - 1)) == 0)
-        return catch_up(coord, op);
+        return search_catch_up(coord, op);
     return outcome_wait(op, WAIT_OWNERSHIP);
 }
 
-/* The page is freed first, or two searches could wait for each other. */
+/* The page and query are freed first, or two searches could wait for each
+ * other. */
 static struct outcome
 wait_or_fail(struct coord *coord, struct op *op, const char *failure)
 {
     struct search *search = op->search;
 
     search->awaited = search->page.needed;
+    /* Its own query would take the memory again, so waiting could not end. */
+    if (search->awaited > 0) search->awaited += search->query_reserved;
     if (search->awaited == 0 || search->awaited >= search_bytes_max(coord))
         return op_error(coord, op, failure);
     search_clear_page(coord, search);
+    search_drop_query(coord, search);
     search->stage = SEARCH_AWAITING_MEMORY;
     return outcome_wait(op, WAIT_TURN);
+}
+
+static void
+write_reply(const struct op *op, const struct cmd_call *call)
+{
+    struct search *search = op->search;
+    struct reply *reply = call->reply;
+    bool is_changed = search->wants_arrays && reply->proto == 3;
+
+    if (is_changed) reply->proto = 2;
+    if (is_info(op)) {
+        search_reply_info(reply, call->args[1], search->schema,
+                          search->page.total, search->page.malformed);
+    } else {
+        page_reply(search, reply);
+    }
+    if (is_changed) reply->proto = 3;
 }
 
 static struct outcome
@@ -452,11 +471,16 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
 
     if (!is_whole(coord, op)) return repeat_or_fail(coord, op);
     op_extend_now(coord, op, 0);
-    if (search->stage == SEARCH_PROBING) return catch_up(coord, op);
+    if (search->stage == SEARCH_PROBING) return search_catch_up(coord, op);
     if (search->stage == SEARCH_DELETING) {
         search->stage = SEARCH_RESTING; /* others run between the batches */
         search->failures = 0;
         return outcome_wait(op, WAIT_TURN);
+    }
+    if (search->stage == SEARCH_COUNTING) {
+        failure = page_take_tallies(search, op->parts);
+        return failure != NULL ? op_error(coord, op, failure)
+                               : begin_round(coord, op, call, SEARCH_LISTING);
     }
     failure = search->stage == SEARCH_LISTING
                   ? page_take_listing(coord, search, op->parts)
@@ -469,13 +493,52 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
         search->misses++;
         return begin_round(coord, op, call, SEARCH_LISTING);
     }
-    if (is_info(op)) {
-        search_reply_info(call->reply, call->args[1], search->schema,
-                          search->page.total, search->page.malformed);
-    } else {
-        page_reply(search, call->reply);
-    }
+    write_reply(op, call);
     return execute_finish(coord, routing, call, start);
+}
+
+/* A node that has just joined may reach no peer for a moment. If that lasts, it
+ * is cut off, and goes on with what it has. */
+static bool
+awaits_first_peer(struct coord *coord, const struct search *search)
+{
+    struct primary_slots alone;
+    const struct primary_slots *all;
+    uint32_t count = 0;
+
+    if (!search->has_caught_up ||
+        catalog_is_compared(coord->env->shared->catalog) ||
+        coord_now(coord) - search->began_ms > coord->timeout_ms / 2)
+        return false;
+    all = find_primaries(coord, &alone, &count);
+    return all == NULL || count > 1 || all->number != coord_self(coord);
+}
+
+/* FT.CREATE and FT._LIST need only the definitions. */
+static struct outcome
+run_on_names(struct coord *coord, struct routing *routing,
+             struct cmd_call *call)
+{
+    struct op *op = routing->op;
+    size_t start = call->reply->out.used;
+    struct buf change = {0};
+    struct outcome outcome;
+
+    if (search_may_lack_definitions(coord, op))
+        return search_catch_up(coord, op);
+    if (awaits_first_peer(coord, op->search)) {
+        op->search->has_caught_up = false;
+        return outcome_wait(op, WAIT_OWNERSHIP);
+    }
+    if (!op->is_write) names_list(call);
+    if (op->is_write && names_create(call, &change)) {
+        op_mark(op, OP_HAS_RUN);
+        outcome = search_publish(coord, op, buf_bytes(&change));
+    } else {
+        outcome = execute_finish(coord, routing, call, start);
+    }
+    buf_deinit(&change);
+    return outcome;
 }
 
 /* Start, or start again, with the definition as it is now. */
@@ -494,10 +557,12 @@ begin(struct coord *coord, struct routing *routing, struct cmd_call *call)
         if (op->db == 0 && !search->has_caught_up && !coord_is_alone(coord))
             return begin_round(coord, op, call, SEARCH_PROBING);
         reply_unknown(op, call);
-    } else if (prepare(op, call)) {
-        return op->is_write && call->arg_count == 2
-                   ? drop_definition(coord, op, call)
-                   : begin_round(coord, op, call, SEARCH_LISTING);
+    } else if (prepare(coord, op, call)) {
+        if (op->is_write && call->arg_count == 2)
+            return drop_definition(coord, op, call);
+        return begin_round(coord, op, call,
+                           search->query->needs_tally ? SEARCH_COUNTING
+                                                      : SEARCH_LISTING);
     }
     return execute_finish(coord, routing, call, start);
 }
@@ -530,18 +595,23 @@ search_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
             op->user = user_retain(call->client->user);
         op->is_uncounted = op->asker.client != NULL;
         client_order_stop(op->asker.client);
+        /* valkey-glide cannot read the maps of RESP3. */
+        search_of(coord, op)->wants_arrays =
+            client_uses_library(call->client, "Glide");
     }
-    switch (search_of(coord, op)->stage) {
+    switch (op->search->stage) {
     case SEARCH_IDLE: break;
     case SEARCH_PROBING:
+    case SEARCH_COUNTING:
     case SEARCH_LISTING:
     case SEARCH_FETCHING:
     case SEARCH_DELETING: return end_round(coord, routing, call);
     case SEARCH_RESTING: return delete_next(coord, op, call);
     case SEARCH_AWAITING_MEMORY: return await_memory(coord, routing, call);
-    case SEARCH_DROPPING:
+    case SEARCH_PUBLISHING:
         op_set_reply(op, BYTES_LIT("+OK\r\n"));
         return outcome_of(op, OUTCOME_DONE);
     }
-    return begin(coord, routing, call);
+    return is_on_names(op) ? run_on_names(coord, routing, call)
+                           : begin(coord, routing, call);
 }

@@ -14,15 +14,20 @@
 #include "coord/txn/finishing.h"
 #include "redis/command/call_stats.h"
 #include "storage/query/match.h"
+#include "storage/query/tally.h"
 #include "storage/store/moving.h"
 
 enum {
-    OPEN_MAX = 16,    /* scans of one worker */
+    OPEN_MAX = 16, /* scans of one worker */
+    TRIAL_COST_MAX = 20 * INDEX_STEP_BUDGET,
     TURN_COST = 5000, /* of a step, besides its scanning */
     HIT_BYTES = 48,   /* at most, besides its key, sort value and content */
 };
 
 #define MALFORMED "ERR malformed request from another node"
+#define TOO_SLOW                                                               \
+    "ERR the query has too many phrases, stars or fuzzy words for one of the " \
+    "documents"
 
 static struct outcome
 answer(struct op *op, struct bytes reply)
@@ -175,22 +180,41 @@ open_scan(struct coord *coord, struct op *op)
         search->schema_hash != head.schema_hash)
         return answer(op, SEARCH_STALE);
     if (search->schema == NULL) return op_error(coord, op, "ERR out of memory");
-    search->query = query_parse(search->schema, share->args + SEARCH_ARG_QUERY,
-                                op->arg_count - SEARCH_ARG_QUERY, &error);
-    if (search->query == NULL) return op_error(coord, op, error.text);
+    search->dialect = head.dialect;
+    if (!search_parse(coord, search, share->args + SEARCH_ARG_QUERY,
+                      op->arg_count - SEARCH_ARG_QUERY, &error))
+        return op_error(coord, op, error.text);
+    if (head.tally.size > 0) {
+        if (!tally_reset(search->query))
+            return op_error(coord, op, "ERR out of memory");
+        if (!tally_add(search->query, head.tally))
+            return op_error(coord, op, MALFORMED);
+    }
     coord->search_effects->follow_definitions(coord->effects.self);
     request.query = search->query;
     request.wanted = head.wanted;
     request.reads_results = head.reads;
+    request.counts = head.counts;
     share->scan = scan_begin(&request);
     return share->scan != NULL ? outcome_none()
                                : op_error(coord, op, "ERR out of memory");
 }
 
 static struct outcome
+write_tally(struct op *op)
+{
+    op->reply.used = 0;
+    wire_put_u8(&op->reply, SEARCH_TAG);
+    tally_write(op->search->query, &op->reply);
+    op_weigh(op);
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+static struct outcome
 write_results(struct coord *coord, struct op *op)
 {
-    const struct scan *scan = op->search->share->scan;
+    const struct share *share = op->search->share;
+    const struct scan *scan = share->scan;
     size_t bytes = HIT_BYTES;
 
     switch (scan_failure(scan)) {
@@ -199,7 +223,10 @@ write_results(struct coord *coord, struct op *op)
     case SCAN_NO_MEMORY: return op_error(coord, op, SEARCH_TOO_LARGE);
     case SCAN_UNREADABLE:
         return op_error(coord, op, "ERR a document cannot be read from disk");
+    case SCAN_TOO_SLOW: return op_error(coord, op, TOO_SLOW);
     }
+    if (search_read_head(share->args[SEARCH_ARG_HEAD]).counts)
+        return write_tally(op);
     for (uint32_t i = 0; i < scan_count(scan); i++) {
         struct scan_result result = scan_result(scan, i);
 
@@ -315,39 +342,82 @@ give_room(struct coord *coord, size_t open)
     if (oldest != NULL) oldest->may_be_large = true;
 }
 
+/* Return the oldest waiting op that has not had its trial, or NULL. */
+static struct op *
+next_trial(struct coord *coord)
+{
+    size_t count = coord->scans.used / sizeof(uint64_t);
+    size_t low = OPEN_MAX, high = count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+
+        if (queued_op(coord, middle)->search->share->is_tried) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < count ? queued_op(coord, low) : NULL;
+}
+
+/* Every second turn is the trial's. */
 struct op *
 search_serve_next(struct coord *coord)
 {
     size_t open = min_u64(coord->scans.used / sizeof(uint64_t), OPEN_MAX);
 
     give_room(coord, open);
-    for (size_t i = 0; i < open; i++) {
-        uint32_t at = (uint32_t)((coord->next_scan + i) % open);
-        struct op *op = queued_op(coord, at);
+    for (size_t i = 0; i < 2 * open; i++) {
+        uint32_t turn = (uint32_t)((coord->next_scan + i) % (2 * open));
+        struct op *op =
+            turn % 2 == 0 ? queued_op(coord, turn / 2) : next_trial(coord);
 
-        if (op_has_timer(op) || awaits_room(op)) continue;
-        coord->next_scan = at;
+        if (op == NULL || op_has_timer(op) || awaits_room(op)) continue;
+        coord->next_scan = turn;
         return op;
     }
     return NULL;
 }
 
+/* A search that is not quick gives up all that it holds, and starts again in
+ * its turn. So only one scan is open beyond OPEN_MAX. */
+static void
+charge_trial(struct coord *coord, struct op *op, uint32_t cost)
+{
+    struct share *share = op->search->share;
+
+    share->trial_cost += cost;
+    if (share->trial_cost < TRIAL_COST_MAX && !awaits_room(op)) return;
+    share->is_tried = true;
+    scan_free(share->scan);
+    share->scan = NULL;
+    mem_free(share->args);
+    share->args = NULL;
+    search_drop_query(coord, op->search);
+}
+
 struct outcome
 search_serve_step(struct coord *coord, struct op *op, uint32_t *budget)
 {
-    uint64_t *id = (uint64_t *)(void *)coord->scans.data + coord->next_scan;
+    bool is_trial = coord->next_scan % 2 == 1;
+    uint32_t before = *budget;
     struct outcome outcome;
+    uint64_t *ids;
+    size_t at = 0;
 
-    ASSERT(*id == op->id);
     (void)call_stats_lap(coord->env);
     outcome = advance(coord, op, budget);
     op->spent += call_stats_units(coord->env, call_stats_lap(coord->env));
     *budget -= (uint32_t)min_u64(*budget, TURN_COST);
+    if (outcome.kind == OUTCOME_NONE || is_trial) coord->next_scan++;
     if (outcome.kind == OUTCOME_NONE) {
-        coord->next_scan++;
-    } else {
-        coord->scans.used -= sizeof(*id);
-        memmove(id, id + 1, coord->scans.used - coord->next_scan * sizeof(*id));
+        if (is_trial) charge_trial(coord, op, before - *budget);
+        return outcome;
     }
+    for (ids = (void *)coord->scans.data; ids[at] != op->id;)
+        at++;
+    coord->scans.used -= sizeof(*ids);
+    memmove(ids + at, ids + at + 1, coord->scans.used - at * sizeof(*ids));
     return outcome;
 }

@@ -3,7 +3,8 @@
  *
  * The op proves that this node leads the slots, and waits for transactions that
  * may have been acknowledged. Then it joins the worker's queue, in STEP_SEARCH.
- * The oldest few ops of the queue scan in turns.
+ * The oldest few ops of the queue scan in turns. Each later one gets a short
+ * trial, so that a quick search does not wait for slow ones.
  */
 #ifndef COORD_SEARCH_SERVE_H
 #define COORD_SEARCH_SERVE_H

@@ -4,7 +4,17 @@
 #include "coord/search/state.h"
 
 #include "base/hash.h"
+#include "coord/op.h"
+#include "redis/command/container.h"
 #include "redis/command/search/definitions.h"
+#include "storage/store/state.h"
+
+enum {
+    /* A node can hold a result as the scan's, as a part's reply, in a link's
+     * buffer and as the client's reply. */
+    RESULT_COPIES = 4,
+    FREE_QUERY_BYTES = 64 * 1024,
+};
 
 struct search *
 search_of(struct coord *coord, struct op *op)
@@ -42,7 +52,7 @@ search_free(struct coord *coord, struct op *op)
         mem_free(search->share);
     }
     search_clear_page(coord, search);
-    query_free(search->query);
+    search_drop_query(coord, search);
     schema_free(search->schema);
     mem_free(search);
     op->search = NULL;
@@ -80,9 +90,8 @@ search_load_schema(const struct coord *coord, struct search *search,
 {
     struct catalog_record *record = find_record(coord, name);
 
-    query_free(search->query);
+    search_drop_query(coord, search);
     schema_free(search->schema);
-    search->query = NULL;
     search->schema = NULL;
     search->schema_hash = 0;
     if (record == NULL) return false;
@@ -92,13 +101,95 @@ search_load_schema(const struct coord *coord, struct search *search,
     return true;
 }
 
+bool
+search_may_lack_definitions(const struct coord *coord, const struct op *op)
+{
+    const struct cmd_shared *shared = coord->env->shared;
+
+    return !coord_is_alone(coord) && cmd_has_search(shared) &&
+           shared->catalog != NULL && !catalog_is_compared(shared->catalog) &&
+           (op->search == NULL || !op->search->has_caught_up);
+}
+
+static struct outcome
+ask_peers(struct coord *coord, struct op *op, enum peer_topic topic,
+          struct bytes question)
+{
+    op_set_step(coord, op, STEP_SEARCH);
+    coord->search_effects->ask_peers(coord->effects.self, topic, question,
+                                     op->id);
+    return outcome_none();
+}
+
+struct outcome
+search_catch_up(struct coord *coord, struct op *op)
+{
+    char digest[sizeof(uint64_t)];
+
+    search_of(coord, op)->stage = SEARCH_IDLE;
+    op->search->has_caught_up = true;
+    bytes_put_little(digest, catalog_digest(coord->env->shared->catalog),
+                     sizeof(digest));
+    return ask_peers(coord, op, TOPIC_CATALOG_COMPARE,
+                     bytes_of(digest, sizeof(digest)));
+}
+
+struct outcome
+search_publish(struct coord *coord, struct op *op, struct bytes change)
+{
+    search_of(coord, op)->stage = SEARCH_PUBLISHING;
+    return ask_peers(coord, op, TOPIC_CATALOG_MERGE, change);
+}
+
+bool
+search_parse(const struct coord *coord, struct search *search,
+             const struct bytes *args, uint32_t count,
+             struct query_error *error)
+{
+    const struct cmd_call call = {.env = coord->env, .store = coord->store};
+    struct query *query = query_parse(search->schema, &coord->store->hash_key,
+                                      search->dialect, args, count, error);
+
+    search->query = query;
+    if (query == NULL) return false;
+    search->timeout_ms = query->timeout_ms;
+    if (query->bytes <= FREE_QUERY_BYTES) return true;
+    if (effects_reserve(&call, query->bytes, false)) {
+        search->query_reserved = query->bytes;
+        return true;
+    }
+    search_drop_query(coord, search);
+    *error =
+        (struct query_error){"OOM not enough free memory for so large a query"};
+    return false;
+}
+
+void
+search_drop_query(const struct coord *coord, struct search *search)
+{
+    effects_release(&(struct cmd_call){.env = coord->env},
+                    search->query_reserved);
+    query_free(search->query);
+    buf_deinit(&search->tally);
+    search->query = NULL;
+    search->query_reserved = 0;
+}
+
+/* The budget counts a result once. Its copies must fit the container too. */
 static uint64_t
 available_bytes(const struct coord *coord)
 {
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
+    struct container_figures container = container_own_figures(coord->env);
+    uint64_t bytes = effects_available(&call);
 
-    return min_u64(max_u64(effects_available(&call), SEARCH_SMALL_BYTES),
-                   REPLY_MOST);
+    if (container.limit_bytes > 0) {
+        uint64_t room = container.room_bytes / RESULT_COPIES;
+
+        room -= min_u64(room, atomic_load(&coord->env->shared->reserved_bytes));
+        bytes = min_u64(bytes, room);
+    }
+    return min_u64(max_u64(bytes, SEARCH_SMALL_BYTES), REPLY_MOST);
 }
 
 uint64_t
@@ -124,11 +215,14 @@ bool
 search_reserve(const struct coord *coord, struct page *page, uint64_t bytes)
 {
     const struct cmd_call call = {.env = coord->env, .store = coord->store};
+    bool fits;
 
     if (bytes <= SEARCH_SMALL_BYTES) return true;
-    if (effects_reserve(&call, bytes, false)) {
+    fits = bytes < available_bytes(coord);
+    if (fits && effects_reserve(&call, bytes, false)) {
         page->reserved += bytes;
-    } else if (bytes >= available_bytes(coord)) { /* or else it is small */
+    } else if (!fits ||
+               bytes >= available_bytes(coord)) { /* else it is small */
         page->needed = page->reserved + bytes;
     }
     return page->needed == 0;

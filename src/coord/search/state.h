@@ -14,11 +14,12 @@ enum { SEARCH_SMALL_BYTES = 1 << 20 };
 enum search_stage {
     SEARCH_IDLE,
     SEARCH_PROBING, /* whether the ring can be reached, for an unknown name */
+    SEARCH_COUNTING,
     SEARCH_LISTING,
     SEARCH_FETCHING,
     SEARCH_DELETING,
-    SEARCH_RESTING, /* between two batches of DD */
-    SEARCH_DROPPING,
+    SEARCH_RESTING,    /* between two batches of DD */
+    SEARCH_PUBLISHING, /* a change of the definitions */
     SEARCH_AWAITING_MEMORY,
 };
 
@@ -41,6 +42,8 @@ struct share {
     int64_t proven_ms; /* 0: not yet */
     uint64_t changes;  /* to the ring and its definitions, at the last check */
     bool is_cancelled;
+    bool is_tried; /* ahead of its turn, and it was not quick */
+    uint64_t trial_cost;
     bool may_be_large;  /* it alone may grow beyond SEARCH_SMALL_BYTES */
     struct scan *scan;  /* NULL while it is queued */
     struct bytes *args; /* those of the op, and then the keys */
@@ -50,16 +53,20 @@ struct search {
     struct schema *schema;
     uint64_t schema_hash;
     struct query *query;
+    uint64_t query_reserved;    /* of the temporary budget */
+    enum query_dialect dialect; /* the default, for all rounds */
     struct share *share; /* NULL in a client's command, which has the rest */
 
     enum search_stage stage;
+    bool wants_arrays;  /* even in RESP3 */
     bool reads;         /* the listing brings the content */
     bool has_caught_up; /* with the peers' definitions */
     uint32_t spare;     /* candidates listed beyond the page */
     uint32_t misses;    /* listings whose candidates were too few */
     uint32_t failures;  /* of consecutive rounds */
     int64_t failed_ms;  /* when the first of those failed */
-    int64_t began_ms;
+    int64_t began_ms, timeout_ms;
+    struct buf tally; /* of the whole index, as it is sent */
     uint64_t
         awaited; /* bytes of the temporary budget, before it starts again */
     struct page page;
@@ -77,6 +84,23 @@ uint64_t search_find_hash(const struct coord *coord, struct bytes name);
  * false if there is none. Without memory, search->schema is NULL. */
 bool search_load_schema(const struct coord *coord, struct search *search,
                         struct bytes name);
+
+/* Return true if the node has just started, and must ask its peers before it
+ * relies on its definitions. */
+bool search_may_lack_definitions(const struct coord *coord,
+                                 const struct op *op);
+/* After these, coord_resume() is called for the op. The first leaves this node
+ * and its peers with each other's definitions. */
+WARN_UNUSED struct outcome search_catch_up(struct coord *coord, struct op *op);
+WARN_UNUSED struct outcome search_publish(struct coord *coord, struct op *op,
+                                          struct bytes change);
+
+/* Parse the query with search->dialect, and charge it to the temporary budget.
+ * Return false on an error. */
+bool search_parse(const struct coord *coord, struct search *search,
+                  const struct bytes *args, uint32_t count,
+                  struct query_error *error);
+void search_drop_query(const struct coord *coord, struct search *search);
 
 /* Return how many bytes of results a search may hold, once other commands have
  * returned their part of the budget. */

@@ -23,6 +23,7 @@
 #include "node/time/ring_time.h"
 #include "redis/command/prefix.h"
 #include "ring/sets.h"
+#include "storage/index/indexes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -268,6 +269,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->primaries = primaries;
     input->quorums = quorum_needs_of_rule(ring_view(ring), NULL);
     input->needs_half = minority_needs_half(ring) && !input->quorums.is_strict;
+    input->has_indexes =
+        indexes_stats(shared->store, BYTES_LIT("")).indexes > 0;
     input->is_conditional_auto =
         ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {

@@ -21,7 +21,6 @@ extern const struct cmd_spec cmd_stream_info_table[];
 extern const struct cmd_spec cmd_json_read_table[];
 extern const struct cmd_spec cmd_json_write_table[];
 extern const struct cmd_spec cmd_bloom_table[];
-extern const struct cmd_spec cmd_search_names_table[];
 extern const struct cmd_spec cmd_search_table[];
 extern const struct cmd_spec cmd_stream_release_table[];
 extern const struct cmd_spec cmd_stream_idempotence_table[];

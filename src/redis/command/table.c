@@ -62,7 +62,6 @@ static const struct cmd_spec *const families[] = {
     cmd_json_read_table,
     cmd_json_write_table,
     cmd_bloom_table,
-    cmd_search_names_table,
     cmd_search_table,
     cmd_attempt_table,
     cmd_batch_table,

@@ -5,12 +5,13 @@
 #define STORAGE_INDEX_INDEX_STATE_H
 
 #include "storage/index/key_reader.h"
-#include "storage/index/row_table.h"
+#include "storage/index/prefix_table.h"
+#include "storage/index/row_draft.h"
 #include "storage/store/index_hook.h"
 #include "storage/store/reclaim.h"
 
 struct index {
-    /* Hooks follow this list under any slot's lock. A dropped index keeps its
+    /* The follower reads this list without its lock. A dropped index keeps its
      * link, and is freed only after every slot has been unlocked once. */
     struct index *_Atomic next;
     struct schema *schema; /* owned */
@@ -41,13 +42,18 @@ struct indexes {
     struct lock lock; /* for changes of the two lists; taken before a table's */
     struct index *_Atomic first;
     struct index *dropped;
+    /* Hooks read it under any slot's lock, so old ones wait as indexes do. */
+    struct prefix_table *_Atomic prefixes;
+    struct prefix_table *retired;
     _Atomic bool has_work;
 
     /* One thread at a time is the follower, and owns the rest. */
     struct lock follower;
     uint32_t turn; /* the index with which its next step begins */
-    struct document document;
-    struct row_draft draft;
+    struct prefix_table
+        *expiring; /* retired ones, until all slots are passed */
+    uint32_t passed_slots;
+    struct row_drafter drafter;
 };
 
 /* Return NULL if the store has never had an index. */
@@ -99,6 +105,7 @@ index_next_slot(const struct slot_bitmap *slots, uint32_t slot)
 uint32_t follow_visit(void *context, const struct key_visit *visit);
 /* Free some of an index that nobody uses. Return true once it is gone. */
 bool follow_free_index(struct index *index, uint32_t *budget);
-void follow_free_buffers(struct indexes *all);
+/* Free a list of retired tables. */
+void follow_free_prefixes(struct prefix_table *first);
 
 #endif

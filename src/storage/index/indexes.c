@@ -6,6 +6,8 @@
 #include "base/memory.h"
 #include "storage/index/index_state.h"
 
+#include <stdlib.h>
+
 enum { PAUSE_TICKS_MAX = 128 };
 
 /* ---- the hooks ---- */
@@ -38,16 +40,23 @@ note_change(struct index *index, uint32_t slot, uint64_t hash, bool is_document)
     if (row != NULL || is_document) index_wake(index);
 }
 
+static const struct prefix_entry *
+first_prefix(const struct store *store, const struct object *object)
+{
+    if (object_db(object) != 0) return NULL;
+    return prefix_table_find(indexes_of(store)->prefixes, object_key(object));
+}
+
 static void
 changed(struct store *store, uint32_t slot, uint64_t hash,
         const struct object *object, bool is_removed)
 {
-    if (object_db(object) != 0) return;
-    for (struct index *at = indexes_of(store)->first; at; at = at->next)
-        if (schema_covers(at->schema, object_key(object)))
-            note_change(at, slot, hash,
-                        !is_removed &&
-                            key_reader_is_document(at->schema, object));
+    const struct prefix_entry *entry = first_prefix(store, object);
+
+    for (; entry != NULL; entry = entry->shorter)
+        note_change(entry->index, slot, hash,
+                    !is_removed &&
+                        key_reader_is_document(entry->index->schema, object));
 }
 
 /* No scan has to find an evicted key, so the next write can have its row. */
@@ -55,9 +64,11 @@ static uint64_t
 evicted(struct store *store, uint32_t slot, uint64_t hash,
         const struct object *object)
 {
+    const struct prefix_entry *entry = first_prefix(store, object);
     uint64_t bytes = 0;
 
-    for (struct index *at = indexes_of(store)->first; at; at = at->next) {
+    for (; entry != NULL; entry = entry->shorter) {
+        struct index *at = entry->index;
         struct row *row;
 
         if (!key_reader_is_document(at->schema, object)) continue;
@@ -85,21 +96,24 @@ free_all(struct store *store)
 
         if (follow_free_index(all->dropped, &budget)) all->dropped = next;
     }
-    follow_free_buffers(all);
+    follow_free_prefixes(all->retired);
+    follow_free_prefixes(all->expiring);
+    row_draft_trim(&all->drafter, 0);
     store->index_hook = NULL;
     mem_free(all);
 }
 
 /* ---- definitions ---- */
 
-static void
-add_index(struct indexes *all, struct bytes encoding)
+/* Return NULL if the encoding is invalid. */
+static struct index *
+new_index(struct indexes *all, struct bytes encoding)
 {
     struct schema *schema = schema_decode(encoding);
     struct store *store = all->store;
     struct index *index;
 
-    if (schema == NULL) return;
+    if (schema == NULL) return NULL;
     index = mem_must_zero(sizeof(*index));
     index->schema = schema;
     index->all = all;
@@ -111,19 +125,93 @@ add_index(struct indexes *all, struct bytes encoding)
     for (uint32_t slot = 0; slot < store->slot_count; slot++)
         index->whole.words[slot / 64] |= UINT64_C(1) << slot % 64;
     index->whole_count = store->slot_count;
-    index->next = all->first;
-    /* The walk may begin at once, and must not pass a write without hooks. */
-    store->has_indexes = true;
-    all->first = index;
-    index_wake(index);
+    return index;
 }
 
-static bool
-is_listed(struct bytes encoding, const struct bytes *encodings, uint32_t count)
+/* Sort a copy of the encodings, and leave out repetitions. */
+static struct bytes *
+sort_encodings(const struct bytes *encodings, uint32_t *count)
 {
-    for (uint32_t i = 0; i < count; i++)
-        if (bytes_equal(encodings[i], encoding)) return true;
-    return false;
+    struct bytes *sorted = mem_must_array(NULL, *count + 1, sizeof(*sorted));
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < *count; i++)
+        sorted[i] = encodings[i];
+    qsort(sorted, *count, sizeof(*sorted), words_compare);
+    for (uint32_t i = 0; i < *count; i++)
+        if (kept == 0 || !bytes_equal(sorted[kept - 1], sorted[i]))
+            sorted[kept++] = sorted[i];
+    *count = kept;
+    return sorted;
+}
+
+/* Drop the indexes that are not listed, mark the encodings of the others, and
+ * collect those in `kept`. Return their number. */
+static uint32_t
+drop_unlisted(struct indexes *all, const struct bytes *sorted, uint32_t count,
+              bool *exists, struct index **kept)
+{
+    uint32_t kept_count = 0;
+    struct index *index;
+
+    for (struct index *_Atomic *link = &all->first; (index = *link) != NULL;) {
+        const struct bytes *found =
+            bsearch(&index->schema->encoding, sorted, count, sizeof(*sorted),
+                    words_compare);
+
+        if (found != NULL) {
+            exists[found - sorted] = true;
+            kept[kept_count++] = index;
+            link = &index->next;
+            continue;
+        }
+        *link = index->next;
+        index->is_dropped = true;
+        index->next_dropped = all->dropped;
+        all->dropped = index;
+    }
+    return kept_count;
+}
+
+static void
+replace_prefixes(struct indexes *all, struct index *const *wanted,
+                 uint32_t count)
+{
+    struct prefix_table *old = all->prefixes;
+
+    all->prefixes = count > 0 ? prefix_table_new(wanted, count) : NULL;
+    all->store->has_indexes = count > 0;
+    if (old == NULL) return;
+    old->next_retired = all->retired;
+    all->retired = old;
+    all->has_work = true;
+}
+
+static void
+redefine(struct indexes *all, const struct bytes *sorted, uint32_t count)
+{
+    const struct index *dropped = all->dropped;
+    struct index **wanted =
+        mem_must_array(NULL, count + 1, sizeof(struct index *));
+    bool *exists = mem_must_zero(count + 1);
+    uint32_t kept = drop_unlisted(all, sorted, count, exists, wanted);
+    uint32_t total = kept;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (exists[i]) continue;
+        wanted[total] = new_index(all, sorted[i]);
+        total += wanted[total] != NULL;
+    }
+    if (total > kept || all->dropped != dropped)
+        replace_prefixes(all, wanted, total);
+    /* Only now may a walk begin. It must not pass a write without hooks. */
+    for (uint32_t i = kept; i < total; i++) {
+        wanted[i]->next = all->first;
+        all->first = wanted[i];
+        index_wake(wanted[i]);
+    }
+    mem_free(exists);
+    mem_free(wanted);
 }
 
 void
@@ -131,7 +219,7 @@ indexes_define(struct store *store, const struct bytes *encodings,
                uint32_t count)
 {
     struct indexes *all = indexes_of(store);
-    struct index *index;
+    struct bytes *sorted;
 
     if (all == NULL) {
         if (count == 0) return;
@@ -140,23 +228,11 @@ indexes_define(struct store *store, const struct bytes *encodings,
         all->store = store;
         store->index_hook = &all->hook;
     }
+    sorted = sort_encodings(encodings, &count);
     lock_take(&all->lock);
-    for (struct index *_Atomic *link = &all->first; (index = *link) != NULL;) {
-        if (is_listed(index->schema->encoding, encodings, count)) {
-            link = &index->next;
-            continue;
-        }
-        *link = index->next;
-        index->is_dropped = true;
-        index->next_dropped = all->dropped;
-        all->dropped = index;
-        all->has_work = true;
-    }
-    for (uint32_t i = 0; i < count; i++)
-        if (indexes_find(all, encodings[i]) == NULL)
-            add_index(all, encodings[i]);
-    store->has_indexes = all->first != NULL;
+    redefine(all, sorted, count);
     lock_drop(&all->lock);
+    mem_free(sorted);
 }
 
 /* ---- upkeep ---- */

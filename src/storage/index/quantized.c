@@ -138,7 +138,7 @@ error_of(double square)
 
 void
 quantized_encode(const struct schema_field *field, const char *vector,
-                 char *code)
+                 uint64_t source, char *code)
 {
     const uint32_t groups = groups_of(field);
     int8_t *bytes = (int8_t *)code + sizeof(struct quantized_head);
@@ -160,7 +160,17 @@ quantized_encode(const struct schema_field *field, const char *vector,
         }
         head.error = error_of(error);
     }
+    head.source = source;
     memcpy(code, &head, sizeof(head));
+}
+
+uint64_t
+quantized_source(const char *code)
+{
+    struct quantized_head head;
+
+    memcpy(&head, code, sizeof(head));
+    return head.source;
 }
 
 struct quantized_target *

@@ -22,6 +22,7 @@ struct scan_request {
     /* Test the results in the store, add their content if the query has any,
      * and count that as reading them. */
     bool reads_results;
+    bool counts; /* fill the query's tally, which is reset, and match nothing */
     /* Unless NULL, test only these distinct keys, and ignore those of other
      * slots. For fetching a page. Borrowed until scan_free(). */
     const struct bytes *keys;
@@ -41,6 +42,7 @@ enum scan_failure {
     SCAN_NO_INDEX,   /* it is not defined, or no longer */
     SCAN_NO_MEMORY,  /* the heap is exhausted, or bytes_max exceeded */
     SCAN_UNREADABLE, /* a value on disk is damaged */
+    SCAN_TOO_SLOW,   /* one document would take too long */
 };
 
 /* Return NULL without memory. */

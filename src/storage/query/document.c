@@ -3,16 +3,13 @@
  */
 #include "storage/query/document.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "storage/types/json/jsonpath.h"
 #include "storage/types/json/print.h"
 
 #include <math.h>
-
-/* A fuller signature excludes too little to pay for stemming more words. A
- * longer value nearly always has one, and otherwise takes too long. */
-enum { USEFUL_BITS = 48, USEFUL_BYTES = 64 * 1024 };
 
 /* The exponent's bits in the top 16 bits of each kind of element. */
 static const uint16_t exponent_masks[] = {
@@ -31,6 +28,32 @@ document_is_vector(const struct schema_field *field, struct bytes blob)
     if (blob.size != schema_vector_bytes(field)) return false;
     for (at = step - 2; at < blob.size; at += step)
         if ((bytes_little(blob.data + at, 2) & mask) == mask) return false;
+    return true;
+}
+
+bool
+document_read_point(struct bytes text, struct geo_point *point)
+{
+    struct bytes first = text;
+
+    for (first.size = 0; first.size < text.size; first.size++)
+        if (text.data[first.size] == ',' || text.data[first.size] == ' ') break;
+    text = bytes_of(text.data + first.size, text.size - first.size);
+    while (text.size > 0 && (*text.data == ',' || ascii_is_space(*text.data)))
+        text = bytes_of(text.data + 1, text.size - 1);
+    return number_parse_double(first, &point->longitude) &&
+           number_parse_double(text, &point->latitude) &&
+           geohash_is_valid(*point);
+}
+
+static bool
+are_points(const struct schema *schema, struct bytes value)
+{
+    struct geo_point point;
+    struct bytes text;
+
+    while (words_next_text(schema, &value, &text))
+        if (!document_read_point(text, &point)) return false;
     return true;
 }
 
@@ -169,19 +192,38 @@ match_at(const struct document *document, size_t index, struct doc_value *value)
     return true;
 }
 
+/* `are_whole` says that each match of the path has exactly one vector. */
+static enum document_status
+check_vectors(struct document *document, const struct schema_field *field,
+              struct bytes all, bool are_whole)
+{
+    size_t size = schema_vector_bytes(field);
+
+    if (document_is_vector(field, all)) return DOCUMENT_OK;
+    if (!are_whole) return DOCUMENT_MALFORMED;
+    for (size_t at = 0; at < all.size; at += size)
+        if (!document_is_vector(field, bytes_of(all.data + at, size)))
+            return DOCUMENT_MALFORMED;
+    document->is_left_out[DOCUMENT_LEVEL_12] = true;
+    return DOCUMENT_OK;
+}
+
 static enum document_status
 read_json_field(struct document *document, const struct schema_field *field,
                 struct bytes *found)
 {
     enum document_status status = select_path(document, field->path);
     size_t start = document->converted.used, i;
-    bool is_vector = field->type == SCHEMA_VECTOR;
+    bool is_vector = field->type == SCHEMA_VECTOR, are_whole = true;
     struct doc_children children;
     struct doc_value value;
     struct doc_node child;
 
     for (i = 0; status == DOCUMENT_OK && match_at(document, i, &value); i++) {
+        size_t before = document->converted.used;
+
         if (value.kind != DOC_ARRAY) {
+            are_whole &= value.kind == DOC_NULL;
             status = add_value(document, field, &value, found);
             continue;
         }
@@ -191,11 +233,13 @@ read_json_field(struct document *document, const struct schema_field *field,
             status = is_vector
                          ? add_number(document, field, &child.value)
                          : add_value(document, field, &child.value, found);
+        are_whole &=
+            document->converted.used - before == schema_vector_bytes(field);
     }
-    if (status == DOCUMENT_OK && is_vector && found->data != NULL &&
-        !document_is_vector(field, buf_rest(&document->converted, start)))
-        return DOCUMENT_MALFORMED;
-    return status;
+    if (status != DOCUMENT_OK || !is_vector || found->data == NULL)
+        return status;
+    return check_vectors(document, field, buf_rest(&document->converted, start),
+                         are_whole);
 }
 
 /* ---- both ---- */
@@ -214,6 +258,7 @@ document_read(struct document *document, const struct schema *schema,
     document->schema = schema;
     document->collection = collection;
     document->expire_ms = 0;
+    memset(document->is_left_out, 0, sizeof(document->is_left_out));
     document->converted.used = starts[0] = 0;
     for (i = 0; i < count; i++) {
         const struct schema_field *field = &schema->fields[i];
@@ -227,10 +272,17 @@ document_read(struct document *document, const struct schema *schema,
         starts[i + 1] = document->converted.used;
     }
     /* Only now does the buffer stay in its place. */
-    for (i = 0; i < count; i++)
+    for (i = 0; i < count; i++) {
+        const struct schema_field *field = &schema->fields[i];
+
         if (starts[i + 1] > starts[i])
             document->values[i] = bytes_of(document->converted.data + starts[i],
                                            starts[i + 1] - starts[i]);
+        if (field->type == SCHEMA_GEO &&
+            !schema_has_flag(field, SCHEMA_NOINDEX) &&
+            !are_points(schema, document->values[i]))
+            document->is_left_out[DOCUMENT_LEVEL_13] = true;
+    }
     return DOCUMENT_OK;
 }
 
@@ -239,7 +291,7 @@ document_deinit(struct document *document)
 {
     buf_deinit(&document->converted);
     buf_deinit(&document->matches);
-    words_deinit(&document->words);
+    terms_deinit(&document->terms);
 }
 
 int
@@ -271,32 +323,4 @@ document_show(struct document *document, struct bytes path, struct buf *out)
     }
     doc_print(&printer, &value);
     return printer.has_failed ? ERR_MEMORY : ERR_OK;
-}
-
-uint64_t
-document_signature(struct document *document, uint32_t field)
-{
-    const struct schema *schema = document->schema;
-    const struct schema_field *about = &schema->fields[field];
-    struct bytes value = document->values[field], text, term;
-    bool stems = !schema_has_flag(about, SCHEMA_NOSTEM);
-    struct words *words = &document->words;
-    uint64_t bits = 0;
-
-    if (value.size > USEFUL_BYTES) return UINT64_MAX;
-    words->has_failed = false;
-    while (words_next_text(schema, &value, &text)) {
-        if (about->type == SCHEMA_TAG)
-            while (words_next_tag(words, about, &text, &term))
-                bits |= words_tag_bits(term);
-        else
-            while (bits != UINT64_MAX &&
-                   words_next(words, schema, &text, &term)) {
-                bits |= words_bit(stems ? words_stem(words, term) : term);
-                if (__builtin_popcountll(bits) == USEFUL_BITS)
-                    bits = UINT64_MAX;
-            }
-    }
-    /* A full signature excludes nothing, so it is always correct. */
-    return words->has_failed ? UINT64_MAX : bits;
 }

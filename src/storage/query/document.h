@@ -5,15 +5,21 @@
  *
  *     TAG, TEXT, GEO   the text; in JSON, WORDS_BREAK separates several
  *     NUMERIC          one or more doubles in the machine's format, unaligned
- *     VECTOR           schema_vector_bytes() of finite, little-endian elements
+ *     VECTOR           one or more times schema_vector_bytes() of finite,
+ *                      little-endian elements
  */
 #ifndef STORAGE_QUERY_DOCUMENT_H
 #define STORAGE_QUERY_DOCUMENT_H
 
 #include "base/buf.h"
 #include "storage/query/schema.h"
-#include "storage/query/words.h"
+#include "storage/query/terms.h"
 #include "storage/types/collection.h"
+#include "storage/types/geohash.h"
+
+/* Release 1.0 leaves out a document with several vectors in a field, and keeps
+ * one with a malformed point. All nodes do so until the level is raised. */
+enum document_level { DOCUMENT_LEVEL_12, DOCUMENT_LEVEL_13, DOCUMENT_LEVELS };
 
 /* Zero it before the first use. One thread may reuse it for any schema. */
 struct document {
@@ -22,8 +28,9 @@ struct document {
     /* Valid until the collection changes. `data` is NULL if it is missing. */
     struct bytes values[SCHEMA_FIELDS_MAX];
     int64_t expire_ms; /* the first expiry of one of those fields; 0: none */
+    bool is_left_out[DOCUMENT_LEVELS]; /* although it is DOCUMENT_OK */
     struct buf converted, matches;
-    struct words words;
+    struct terms terms; /* for the caller to read */
 };
 
 enum document_status {
@@ -40,11 +47,11 @@ void document_deinit(struct document *document);
 
 /* Return true if the bytes are a value of this VECTOR field. */
 bool document_is_vector(const struct schema_field *field, struct bytes blob);
+/* Parse "longitude,latitude". Return false if it is no valid point. */
+bool document_read_point(struct bytes text, struct geo_point *point);
 /* Append the value of a hash's field, or the first match of a JSONPath, as a
  * result shows it. Return ERR_UNKNOWN if there is none, or ERR_MEMORY. */
 WARN_UNUSED int document_show(struct document *document, struct bytes path,
                               struct buf *out);
-/* Return the bits of all tags, words or stems of a TAG or TEXT field. */
-uint64_t document_signature(struct document *document, uint32_t field);
 
 #endif

@@ -5,148 +5,103 @@
 
 #include "base/err.h"
 #include "base/number.h"
-#include "storage/query/distance.h"
+#include "storage/query/score.h"
+#include "storage/query/tally.h"
 
 #include <math.h>
+
+/* A document is tested without a pause, so each phrase or pattern may not read
+ * a long one again. The limit allows many of them for short texts. */
+enum { WORK_MAX = 20000000, BYTE_WORK_MAX = 250, SPLIT_WORK = 8 };
 
 /* ---- the test ---- */
 
 static bool
-has_number(const struct query_node *leaf, struct bytes value)
+read_value(const struct subject *subject, uint32_t field, struct bytes *value)
 {
-    double number;
-    size_t at;
+    *value = ((const struct document *)subject->source)->values[field];
+    return true;
+}
 
-    for (at = 0; at < value.size; at += sizeof(number)) {
-        memcpy(&number, value.data + at, sizeof(number));
-        if (number >= leaf->low && number <= leaf->high) return true;
-    }
-    return false;
+static struct subject
+subject_of(const struct document *document)
+{
+    return (struct subject){document->terms.list, document->terms.length,
+                            read_value, document, 0};
+}
+
+static void
+limit_work(struct query *query, const struct document *document)
+{
+    if (query->work > query->work_max) return;
+    query->work_max = query->work + WORK_MAX;
+    for (uint32_t i = 0; i < query->schema->field_count; i++)
+        query->work_max += BYTE_WORK_MAX * document->values[i].size;
+}
+
+/* Split the document once for all terms of the query. */
+static struct subject
+begin_document(struct query *query, struct document *document)
+{
+    limit_work(query, document);
+    for (uint32_t i = 0; i < query->schema->field_count; i++)
+        if (query->choice.fields[i])
+            query->work += SPLIT_WORK * document->values[i].size;
+    document->terms.list.count = document->terms.length = 0;
+    if (query->reads_terms)
+        terms_read(&document->terms, &query->words, query->schema,
+                   document->values, query->key, &query->choice);
+    return subject_of(document);
 }
 
 static bool
-is_term(struct query *query, const struct query_node *leaf, struct bytes term)
-{
-    struct bytes want = leaf->text;
-
-    if (leaf->is_stem) {
-        struct bytes start = words_stem_start(want);
-
-        return term.size >= start.size &&
-               bytes_equal(bytes_of(term.data, start.size), start) &&
-               bytes_equal(words_stem(&query->words, term), want);
-    }
-    if (term.size < want.size) return false;
-    if (leaf->is_open_left && leaf->is_open_right)
-        return memmem(term.data, term.size, want.data, want.size) != NULL;
-    if (leaf->is_open_left) term.data += term.size - want.size;
-    if (leaf->is_open_left || leaf->is_open_right) term.size = want.size;
-    return bytes_equal(term, want);
-}
-
-static struct bytes
-take_from_phrase(struct bytes *phrase)
-{
-    struct bytes word;
-    uint32_t size;
-
-    memcpy(&size, phrase->data, sizeof(size));
-    word = bytes_of(phrase->data + sizeof(size), size);
-    *phrase = bytes_of(word.data + size, phrase->size - sizeof(size) - size);
-    return word;
-}
-
-/* Take the next word of the text that could contain `part`. */
-static bool
-next_with(struct query *query, struct bytes part, struct bytes *text,
-          struct bytes *word)
-{
-    words_skip(text, part);
-    return words_next(&query->words, query->schema, text, word);
-}
-
-static bool
-has_phrase(struct query *query, struct bytes phrase, struct bytes text)
-{
-    struct bytes first, word;
-
-    if (phrase.size == 0) return text.size == 0;
-    first = take_from_phrase(&phrase);
-    while (next_with(query, first, &text, &word)) {
-        struct bytes wanted = first, rest = phrase, ahead = text;
-
-        while (bytes_equal(word, wanted)) {
-            if (rest.size == 0) return true;
-            wanted = take_from_phrase(&rest);
-            if (!words_next(&query->words, query->schema, &ahead, &word))
-                return false;
-        }
-    }
-    return false;
-}
-
-static bool
-has_text(struct query *query, const struct query_node *leaf, struct bytes text)
-{
-    const struct schema_field *field = &query->schema->fields[leaf->field];
-    struct bytes part = leaf->text, term;
-
-    if (leaf->kind == QUERY_PHRASE) return has_phrase(query, leaf->text, text);
-    if (leaf->is_stem) part = words_stem_start(part);
-    while (leaf->kind == QUERY_TAG
-               ? words_next_tag(&query->words, field, &text, &term)
-               : next_with(query, part, &text, &term))
-        if (is_term(query, leaf, term)) return true;
-    return false;
-}
-
-double
-match_distance(const struct query *query, const struct query_vector *target,
-               struct bytes value)
-{
-    if (value.data == NULL) return (double)NAN;
-    return distance_exact(&query->schema->fields[target->field],
-                          target->blob.data, value.data);
-}
-
-bool
-match_leaf(struct query *query, const struct query_node *leaf,
-           struct bytes value)
-{
-    const struct query_vector *target = &query->vectors[leaf->vector];
-    struct bytes text;
-
-    if (leaf->kind == QUERY_MISSING) return value.data == NULL;
-    if (leaf->kind == QUERY_NUMBER) return has_number(leaf, value);
-    if (leaf->kind == QUERY_RANGE)
-        return match_distance(query, target, value) <= target->radius;
-    while (words_next_text(query->schema, &value, &text))
-        if (has_text(query, leaf, text)) return true;
-    return false;
-}
-
-static bool
-match_node(struct query *query, uint32_t index, const struct bytes *values)
+match_node(struct query *query, uint32_t index, const struct subject *subject)
 {
     const struct query_node *node = &query->nodes[index];
     bool is_or = node->kind == QUERY_OR;
     uint32_t child;
 
     if (node->kind >= QUERY_MISSING)
-        return match_leaf(query, node, values[node->field]);
-    if (node->kind == QUERY_NOT) return !match_node(query, node->first, values);
+        return leaf_test(query, node, subject) == LEAF_YES;
+    if (node->kind == QUERY_OPTIONAL) return true;
+    if (node->kind == QUERY_NOT)
+        return !match_node(query, node->first, subject);
     for (child = node->first; child != 0; child = query->nodes[child].next)
-        if (match_node(query, child, values) == is_or) return is_or;
+        if (match_node(query, child, subject) == is_or) return is_or;
     return !is_or;
 }
 
 bool
-match_document(struct query *query, const struct document *document)
+match_document(struct query *query, struct document *document)
 {
     const struct query_vector *knn = query_knn(query);
+    struct subject subject;
 
     if (knn != NULL && document->values[knn->field].data == NULL) return false;
-    return match_node(query, query->root, document->values);
+    subject = begin_document(query, document);
+    return match_node(query, query->root, &subject);
+}
+
+void
+match_count(struct query *query, struct document *document)
+{
+    struct subject subject = begin_document(query, document);
+
+    query->tally->documents++;
+    query->tally->length += subject.length;
+    tally_count_terms(query, subject.terms);
+    (void)tally_count_patterns(query, &subject);
+}
+
+double
+match_score(struct query *query, const struct document *document)
+{
+    struct subject subject = subject_of(document);
+    double score = 0;
+
+    limit_work(query, document);
+    (void)score_match(query, &subject, &score);
+    return score;
 }
 
 /* ---- the order ---- */
@@ -154,7 +109,7 @@ match_document(struct query *query, const struct document *document)
 int
 match_sort_field(const struct query *query)
 {
-    if (query->order == QUERY_BY_KEY) return -1;
+    if (query->order < QUERY_BY_FIELD) return -1;
     return (int)(query->order == QUERY_BY_FIELD
                      ? query->sort_by
                      : query->vectors[query->sort_by].field);
@@ -186,8 +141,7 @@ match_sort_value(struct query *query, struct bytes value)
     field = &query->schema->fields[index];
     if (field->type == SCHEMA_VECTOR) {
         text = match_sort_number(
-            room,
-            match_distance(query, &query->vectors[query->sort_by], value));
+            room, leaf_distance(query, &query->vectors[query->sort_by], value));
     } else if (field->type == SCHEMA_NUMERIC) {
         memcpy(&number, value.data, sizeof(number));
         text = match_sort_number(room, number);
@@ -239,11 +193,23 @@ add_part(struct content *content, struct bytes part)
 }
 
 static void
+add_score(struct content *content)
+{
+    double score = match_score(content->query, content->document);
+    char bytes[sizeof(score)];
+    uint64_t bits;
+
+    memcpy(&bits, &score, sizeof(bits));
+    bytes_put_little(bytes, bits, sizeof(bytes));
+    content->has_failed = buf_add(content->out, bytes, sizeof(bytes)) != ERR_OK;
+}
+
+static void
 add_distance(struct content *content, struct bytes name, uint32_t vector)
 {
     const struct query_vector *target = &content->query->vectors[vector];
-    double distance = match_distance(content->query, target,
-                                     content->document->values[target->field]);
+    double distance = leaf_distance(content->query, target,
+                                    content->document->values[target->field]);
     char text[64];
 
     if (isnan(distance)) return;
@@ -338,7 +304,8 @@ match_content(struct query *query, struct document *document,
                               bytes_max > 0 ? bytes_max : UINT64_MAX, false};
     uint32_t i;
 
-    if (!query->has_content) return true;
+    if (query->with_scores) add_score(&content);
+    if (!query->has_content) return !content.has_failed;
     if (query->return_count == 0) add_all(&content);
     for (i = 0; i < query->return_count; i++)
         add_returned(&content, &query->returns[i]);

@@ -5,6 +5,8 @@
 
 #include "base/memory.h"
 #include "storage/query/expression.h"
+#include "storage/query/plan.h"
+#include "storage/query/tally.h"
 
 #include <stdlib.h>
 
@@ -12,11 +14,12 @@
 struct pending {
     struct bytes sort_by; /* `data` is NULL without SORTBY */
     int64_t offset, count;
+    struct buf filters; /* three struct bytes for each */
 };
 
 /* As in Redis, a name is returned only once. */
 static void
-add_return(struct expression *parser, struct bytes source, struct bytes name)
+add_return(struct parser *parser, struct bytes source, struct bytes name)
 {
     struct query *query = parser->query;
     struct query_return *returns;
@@ -29,14 +32,14 @@ add_return(struct expression *parser, struct bytes source, struct bytes name)
         return;
     }
     returns = mem_must_array(query->returns, (i | 7) + 1, sizeof(*returns));
-    returns[i].source = expression_keep(parser, source);
-    returns[i].name = expression_keep(parser, name);
+    returns[i].source = tokens_keep(parser, source);
+    returns[i].name = tokens_keep(parser, name);
     query->returns = returns;
     query->return_count++;
 }
 
 static void
-parse_returns(struct expression *parser)
+parse_returns(struct parser *parser)
 {
     struct keywords *in = parser->in;
     uint32_t count = keywords_count(in), end = in->left - count;
@@ -54,7 +57,7 @@ parse_returns(struct expression *parser)
 }
 
 static void
-parse_params(struct expression *parser)
+parse_params(struct parser *parser)
 {
     struct keywords *in = parser->in;
     uint32_t count = keywords_count(in), i;
@@ -64,7 +67,7 @@ parse_params(struct expression *parser)
         keywords_fail(in, "ERR PARAMS needs one list of names and values");
         return;
     }
-    params = expression_allocate(parser, count * sizeof(*params));
+    params = tokens_allocate(parser, count * sizeof(*params));
     if (params == NULL) return;
     for (i = 0; i < count; i++)
         params[i] = keywords_value(in);
@@ -78,7 +81,40 @@ parse_params(struct expression *parser)
 }
 
 static void
-parse_option(struct expression *parser, struct pending *pending)
+parse_filter(struct parser *parser, struct buf *filters)
+{
+    struct bytes args[3];
+
+    for (size_t i = 0; i < ARRAY_LEN(args); i++)
+        args[i] = keywords_value(parser->in);
+    if (buf_add(filters, args, sizeof(args)) != 0)
+        keywords_fail(parser->in, KEYWORDS_NO_MEMORY);
+}
+
+/* Take one of the options that release 1.0 lacks, if it is next. */
+static bool
+accept_newer_option(struct parser *parser, struct pending *pending)
+{
+    static const char *const scorers[] = {"BM25STD", "DOCSCORE", NULL};
+    struct keywords *in = parser->in;
+
+    if (keywords_accept(in, "WITHSCORES")) {
+        tokens_need_level(parser, in->last);
+        parser->query->with_scores = true;
+    } else if (keywords_accept(in, "SCORER")) {
+        tokens_need_level(parser, in->last);
+        parser->query->is_docscore = keywords_choice(in, scorers) == 1;
+    } else if (keywords_accept(in, "FILTER")) {
+        tokens_need_level(parser, in->last);
+        parse_filter(parser, &pending->filters);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void
+parse_option(struct parser *parser, struct pending *pending)
 {
     static const char *const dialects[] = {"1", "2", NULL};
     static const char *const directions[] = {"ASC", "DESC", NULL};
@@ -103,8 +139,12 @@ parse_option(struct expression *parser, struct pending *pending)
         query->timeout_ms = keywords_integer(in, 0, INT64_MAX);
         if (query->timeout_ms > INT32_MAX) query->timeout_ms = INT32_MAX;
     } else if (keywords_accept(in, "DIALECT")) {
-        (void)keywords_choice(in, dialects);
-    } else if (!keywords_accept_language(in)) {
+        bool is_first = keywords_choice(in, dialects) == 0;
+
+        if (query->dialect != QUERY_LEVEL_12)
+            query->dialect = is_first ? QUERY_DIALECT_1 : QUERY_DIALECT_2;
+    } else if (!accept_newer_option(parser, pending) &&
+               !keywords_accept_language(in)) {
         keywords_refuse(in);
     }
 }
@@ -166,23 +206,35 @@ clamp(struct query *query, const struct pending *pending)
 }
 
 struct query *
-query_parse(const struct schema *schema, const struct bytes *args,
+query_parse(const struct schema *schema, const struct hash_key *key,
+            enum query_dialect dialect, const struct bytes *args,
             uint32_t count, struct query_error *error)
 {
     struct query *query = mem_must_zero(sizeof(*query));
     struct keywords in = {args, count, "FT.SEARCH", error, NULL};
-    struct expression parser = {.query = query, .in = &in};
+    struct parser parser = {.query = query, .in = &in};
     struct pending pending = {.count = 10};
 
     error->text[0] = '\0';
     query->schema = schema;
+    query->key = key;
+    query->dialect = dialect;
+    query->work_max = UINT64_MAX;
     query->has_content = true;
     parser.text = keywords_value(&in);
     while (in.left > 0)
         parse_option(&parser, &pending);
-    if (!keywords_have_failed(&in)) expression_parse(&parser);
+    if (!keywords_have_failed(&in))
+        expression_parse(&parser, (const void *)pending.filters.data,
+                         pending.filters.used / (3 * sizeof(struct bytes)));
+    buf_deinit(&pending.filters);
     resolve_order(query, &in, pending.sort_by);
     clamp(query, &pending);
+    if (!keywords_have_failed(&in)) plan_query(&parser);
+    buf_deinit(&query->words.folded);
+    /* The nodes' array may be half empty, and a tally triples the terms. */
+    query->bytes +=
+        2 * sizeof(*query->nodes) * query->node_count + 3 * query->terms.room;
     if (!keywords_have_failed(&in)) return query;
     query_free(query);
     return NULL;
@@ -199,7 +251,10 @@ query_free(struct query *query)
         memcpy(&block, query->blocks.data + at, sizeof(block));
         mem_free(block);
     }
+    tally_free(query);
     buf_deinit(&query->blocks);
+    buf_deinit(&query->terms);
+    buf_deinit(&query->first_term);
     buf_deinit(&query->sort_value);
     words_deinit(&query->words);
     mem_free(query->returns);

@@ -17,7 +17,7 @@ const char *const schema_elements[] = {"FLOAT32", "FLOAT64", "FLOAT16",
                                        "BFLOAT16", NULL};
 const char *const schema_metrics[] = {"COSINE", "IP", "L2", NULL};
 const char *const schema_flags[] = {
-    "CASESENSITIVE",  "SORTABLE",   "UNF",          "NOSTEM",
+    "CASESENSITIVE",  "SORTABLE",   "UNF",          "NOSTEM", "NOINDEX",
     "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", NULL};
 const char *const schema_options[] = {"NOFREQS", "NOFIELDS",      "NOOFFSETS",
                                       "NOHL",    "MAXTEXTFIELDS", NULL};
@@ -149,10 +149,11 @@ parse_vector(struct keywords *in, struct schema_field *field)
 static bool
 parse_field_option(struct keywords *in, struct schema_field *field)
 {
-    static const char *const refused[] = {"PHONETIC", "NOINDEX", NULL};
     int flag = keywords_accept_any(in, schema_flags);
 
-    if (flag >= 0) {
+    if (flag == SCHEMA_NOINDEX && field->type == SCHEMA_VECTOR) {
+        keywords_fail(in, "ERR NOINDEX is not supported for a vector");
+    } else if (flag >= 0) {
         field->flags |= 1u << flag;
     } else if (field->type == SCHEMA_TEXT && keywords_accept(in, "WEIGHT")) {
         field->weight = keywords_number(in);
@@ -163,7 +164,7 @@ parse_field_option(struct keywords *in, struct schema_field *field)
             field->separator = separator.data[0];
         else
             keywords_fail(in, "ERR SEPARATOR needs a single character");
-    } else if (keywords_accept_any(in, refused) >= 0) {
+    } else if (keywords_accept(in, "PHONETIC")) {
         keywords_fail(in, "ERR %s is not supported", in->last);
     } else {
         return false;

@@ -42,10 +42,13 @@ enum schema_flag {
     SCHEMA_SORTABLE,
     SCHEMA_UNF,
     SCHEMA_NOSTEM,
+    SCHEMA_NOINDEX, /* needs feature level 13 */
     SCHEMA_WITHSUFFIXTRIE,
     SCHEMA_INDEXEMPTY,
     SCHEMA_INDEXMISSING,
 };
+
+enum { SCHEMA_NOFREQS = 1 }; /* a bit of `options` */
 
 /* The keywords of those enums, and of `options`. NULL ends each list. */
 extern const char *const schema_types[],
@@ -61,9 +64,9 @@ struct schema_field {
     enum schema_element element;
     enum schema_metric metric;
     uint32_t dimensions;
+    double weight;
     /* Only FT.INFO uses the rest. */
     bool is_hnsw;
-    double weight;
     int64_t edges, ef_construction;
 };
 

@@ -4,14 +4,11 @@
 #include "storage/query/words.h"
 
 #include "base/ascii.h"
-#include "base/hash.h"
 #include "base/printable.h"
 #include "storage/query/case_table.h"
 
 #include <libstemmer.h>
 #include <stdlib.h>
-
-enum { STEM_BYTES_MAX = 128 }; /* a longer word is not English */
 
 void
 words_deinit(struct words *words)
@@ -64,8 +61,20 @@ fold_character(char *out, struct bytes character)
     return size;
 }
 
+enum { UNESCAPES = 1, UNESCAPES_SIGNS = 2, COLLAPSES = 4 };
+
+/* Return true if the text has a backslash here that is to be removed. */
+static inline bool
+is_escape(struct bytes text, size_t at, int changes)
+{
+    if (text.data[at] != '\\') return false;
+    if (!(changes & UNESCAPES_SIGNS)) return changes & UNESCAPES;
+    return ++at < text.size && (words_is_separator(text.data[at]) ||
+                                text.data[at] == '\\' || text.data[at] == '_');
+}
+
 static struct bytes
-rewrite(struct words *words, struct bytes text, bool folds, bool unescapes)
+rewrite(struct words *words, struct bytes text, bool folds, int changes)
 {
     size_t at = 0, used = 0;
     char *out;
@@ -80,7 +89,10 @@ rewrite(struct words *words, struct bytes text, bool folds, bool unescapes)
         size_t size = 0;
         char c;
 
-        if (unescapes && text.data[at] == '\\' && ++at == text.size) break;
+        while ((changes & COLLAPSES) && at + 1 < text.size &&
+               text.data[at] == ' ' && text.data[at + 1] == ' ')
+            at++;
+        if (is_escape(text, at, changes) && ++at == text.size) break;
         c = text.data[at];
         if (folds && (unsigned char)c >= 0x80)
             size =
@@ -99,13 +111,21 @@ rewrite(struct words *words, struct bytes text, bool folds, bool unescapes)
 struct bytes
 words_fold(struct words *words, struct bytes text)
 {
-    return rewrite(words, text, true, false);
+    return rewrite(words, text, true, 0);
 }
 
 struct bytes
 words_unescape(struct words *words, struct bytes text, bool folds)
 {
-    return rewrite(words, text, folds, true);
+    return rewrite(words, text, folds, UNESCAPES);
+}
+
+struct bytes
+words_unescape_tag(struct words *words, struct bytes text, bool folds,
+                   bool collapses)
+{
+    return rewrite(words, text, folds,
+                   UNESCAPES_SIGNS | (collapses ? COLLAPSES : 0));
 }
 
 size_t
@@ -244,7 +264,8 @@ words_stem(struct words *words, struct bytes word)
     const sb_symbol *stem = NULL;
 
     /* The stemmer would remove a leading apostrophe. */
-    if (word.size < 3 || word.size > STEM_BYTES_MAX || word.data[0] == '\'')
+    if (word.size < 3 || word.size > WORDS_STEM_BYTES_MAX ||
+        word.data[0] == '\'')
         return word;
     if (words->stemmer == NULL)
         words->stemmer = sb_stemmer_new("english", "UTF_8");
@@ -255,27 +276,4 @@ words_stem(struct words *words, struct bytes word)
         return bytes_of(stem, (size_t)sb_stemmer_length(words->stemmer));
     words->has_failed = true;
     return word;
-}
-
-struct bytes
-words_stem_start(struct bytes stem)
-{
-    /* Only a short stem can differ in its second byte: "dying" becomes "die".
-     */
-    return bytes_of(stem.data, stem.size > 3 ? 2 : 1);
-}
-
-uint64_t
-words_bit(struct bytes term)
-{
-    return UINT64_C(1) << (hash_plain(term) & 63);
-}
-
-uint64_t
-words_tag_bits(struct bytes tag)
-{
-    uint64_t hash = hash_plain(tag);
-
-    return UINT64_C(1) << (hash & 63) | UINT64_C(1) << (hash >> 6 & 63) |
-           UINT64_C(1) << (hash >> 12 & 63);
 }

@@ -12,6 +12,8 @@
 
 #define WORDS_BREAK '\xff' /* between JSON's texts; not valid in UTF-8 */
 
+enum { WORDS_STEM_BYTES_MAX = 128 }; /* a longer word is not English */
+
 /* One thread's work space. Zero it before the first use. A function's result is
  * valid until the next call of any of them. */
 struct words {
@@ -28,6 +30,10 @@ bool words_is_separator(char c);
 struct bytes words_fold(struct words *words, struct bytes text);
 /* Remove the backslashes that escape, and perhaps fold the case. */
 struct bytes words_unescape(struct words *words, struct bytes text, bool folds);
+/* The same for a tag, where a backslash escapes only punctuation and spaces.
+ * Unescaped spaces may collapse to one. */
+struct bytes words_unescape_tag(struct words *words, struct bytes text,
+                                bool folds, bool collapses);
 /* Return the size of the word that begins the text, with its escapes. */
 size_t words_span(struct bytes text);
 /* For qsort() and bsearch() of struct bytes. */
@@ -46,13 +52,8 @@ bool words_next_tag(struct words *words, const struct schema_field *field,
 /* Remove one of the texts of a document's value; see document.h. */
 bool words_next_text(const struct schema *schema, struct bytes *value,
                      struct bytes *text);
-/* The argument stays valid. */
+/* The argument stays valid. The stem has the word's first byte, and all but its
+ * last two bytes are the word's. */
 struct bytes words_stem(struct words *words, struct bytes word);
-/* Return bytes with which every word of this stem begins. */
-struct bytes words_stem_start(struct bytes stem);
-/* Return the bit that a word or stem has in signatures. */
-uint64_t words_bit(struct bytes term);
-/* A field has few tags, so each can have three bits and exclude more rows. */
-uint64_t words_tag_bits(struct bytes tag);
 
 #endif

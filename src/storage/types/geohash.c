@@ -111,6 +111,19 @@ meridian_distance_m(struct geo_point a, struct geo_point b)
     return EARTH_RADIUS_M * fabs(radians(b.latitude) - radians(a.latitude));
 }
 
+double
+geohash_unit_m(struct bytes name)
+{
+    static const struct {
+        const char *name;
+        double metres;
+    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
+
+    for (size_t i = 0; i < ARRAY_LEN(units); i++)
+        if (bytes_is_nocase(name, units[i].name)) return units[i].metres;
+    return 0;
+}
+
 /* The haversine formula. */
 double
 geohash_distance_m(struct geo_point a, struct geo_point b)

@@ -8,7 +8,7 @@
 #ifndef STORAGE_TYPES_GEOHASH_H
 #define STORAGE_TYPES_GEOHASH_H
 
-#include "base/base.h"
+#include "base/bytes.h"
 
 enum { GEOHASH_TEXT_BYTES = 11, GEOHASH_RANGES_MAX = 48 };
 
@@ -24,6 +24,8 @@ double geohash_encode(struct geo_point point);
 struct geo_point geohash_decode(double score);
 /* The standard base-32 geohash, not terminated. */
 void geohash_text(struct geo_point point, char out[GEOHASH_TEXT_BYTES]);
+/* Return the metres of m, km, ft or mi in any case, or else 0. */
+double geohash_unit_m(struct bytes name);
 /* Great-circle distance. */
 double geohash_distance_m(struct geo_point a, struct geo_point b);
 

@@ -483,6 +483,17 @@ CASE(search, scans_end_when_their_link_closes)
     sim_free(sim);
 }
 
+CASE(search, a_quick_search_does_not_wait_for_many_slow_ones)
+{
+    struct sim *sim = nodes_with_documents(1, 22);
+    struct sim_conn *conns[24];
+
+    queue_searches(sim, 0, 0, conns, ARRAY_LEN(conns));
+    SAYS(sim, 0, COUNT, ALL);
+    cr_assert(eq(u32, scans_at(sim, 0), ARRAY_LEN(conns)));
+    sim_free(sim);
+}
+
 enum { LARGE = 50, BYTES = 100000 };
 
 /* Write 5 MB of documents whose `n` is 0. */
@@ -614,6 +625,73 @@ CASE(search, a_node_asks_its_peers_for_a_name_that_it_has_missed)
     sim_free(sim);
 }
 
+/* Each command is the first that the node serves. */
+CASE(search, a_node_that_restarts_empty_learns_the_definitions_first)
+{
+    static const char *const first[][2] = {
+        {"FT._LIST", "*1\r\n$1\r\ni\r\n"},
+        {"FT.CREATE i SCHEMA other TAG", "-Index already exists\r\n"},
+        {"FLUSHALL", OK}};
+    struct sim *sim = nodes_with_documents(3, 23);
+
+    for (uint32_t i = 0; i < ARRAY_LEN(first); i++) {
+        const char *reply;
+
+        sim_crash(sim, 0, false);
+        sim_wipe(sim, 0);
+        sim_start(sim, 0);
+        do {
+            (void)sim_run_for(sim, 1);
+            reply = sim_call(sim, 0, first[i][0]);
+        } while (strncmp(reply, "-LOADING", 8) == 0);
+        cr_assert_str_eq(reply, first[i][1]);
+        becomes_quiet(sim, 3, QUIET_MS);
+    }
+    SAYS(sim, 1, "FT._LIST", "*0\r\n");
+    sim_free(sim);
+}
+
+/* One primary is held while the nearest vector, at another, moves far away. */
+CASE(search, neighbours_are_listed_again_if_a_vector_has_changed)
+{
+    struct sim *sim = nodes_with_documents(5, 24);
+    uint32_t held = leader(sim, 5), moved = FIRST;
+    char line[64], key[16];
+    struct buf slow = {0};
+    const char *reply;
+
+    SAYS(sim, 0, "FT.DROPINDEX i", OK);
+    SAYS(sim, 0,
+         "FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT16 DIM 1 "
+         "DISTANCE_METRIC L2",
+         OK);
+    for (uint32_t i = FIRST; i < FIRST + DOCUMENTS; i++) {
+        (void)snprintf(line, sizeof(line), "HSET d:%u v @@", i);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    do
+        (void)snprintf(key, sizeof(key), "d:%u", ++moved);
+    while (primary_of(sim, 0, 5, key) == held);
+    buf_must_printf(&slow, "FT.SEARCH i \"(");
+    for (uint32_t i = 0; i < SLOW_WORDS; i++)
+        buf_must_printf(&slow, "-*000x%u* ", i);
+    buf_must_printf(&slow,
+                    ")=>[KNN 20 @v $q]\" NOCONTENT LIMIT 0 20 "
+                    "PARAMS 2 q @@\r\n%c",
+                    0);
+    sim_say(sim, 0, 0, slow.data);
+    hold_scan(sim, held);
+    (void)sim_run_for(sim, 1000);
+    (void)snprintf(line, sizeof(line), "HSET %s v @Z", key);
+    cr_assert_str_eq(sim_call_on(sim, 0, 2, line), ":0\r\n");
+    release_scan(sim, held);
+    reply = sim_hear(sim, 0, 0, 1);
+    cr_assert(strstr(reply, key) == NULL && strstr(reply, "d:120") != NULL,
+              "%s", reply);
+    buf_deinit(&slow);
+    sim_free(sim);
+}
+
 CASE(search, a_node_that_is_cut_off_does_not_call_a_name_unknown)
 {
     struct sim *sim = nodes_with_documents(3, 15);
@@ -635,7 +713,7 @@ CASE(search, dd_deletes_the_documents_and_then_the_index)
         REFUSES(sim, 0, "FT.DROPINDEX i D", "-ERR");
         SAYS(sim, nodes - 1, "FT.DROPINDEX i DD", OK);
         SAYS(sim, 0, "KEYS *", "*1\r\n$8\r\nd:string\r\n");
-        SAYS(sim, 0, "FT.INFO i", "-Unknown index name\r\n");
+        SAYS(sim, 0, "FT.INFO i", "-Unknown index name: index not found\r\n");
         sim_free(sim);
     }
 }

@@ -254,11 +254,44 @@ struct trial {
     struct standing *keys;
     uint32_t may_match, must_match;
     struct buf docs;
+    struct doc *certain; /* the only possible value of each key, or NULL */
     struct buf *why;
 };
 
 /* Say why the reply is wrong, and return false. */
 #define REJECT(trial, ...) (buf_must_printf((trial)->why, __VA_ARGS__), false)
+
+/* A score depends on every document, so only then can it be predicted. */
+static void
+find_certain(struct trial *trial)
+{
+    const struct search_history *history = trial->history;
+
+    if (history->may_fork || !model_is_scored(&trial->call->query)) return;
+    trial->certain = mem_must(history->key_count * sizeof(struct doc));
+    for (uint32_t key = 0; key < history->key_count; key++) {
+        list_seen(history, &trial->docs, trial->call, key);
+        if (trial->docs.used != sizeof(struct doc)) {
+            mem_free(trial->certain);
+            trial->certain = NULL;
+            return;
+        }
+        memcpy(&trial->certain[key], trial->docs.data, sizeof(struct doc));
+    }
+}
+
+/* Equal scores can differ in their last bits here, so they are rounded. */
+static void
+rank_by_score(const struct trial *trial, uint32_t key, struct standing *own)
+{
+    own->best = -INFINITY;
+    own->worst = INFINITY;
+    if (trial->certain != NULL)
+        own->best = own->worst =
+            -round(1e10 * model_score(&trial->call->query, trial->certain,
+                                      trial->history->key_count, key)) /
+            1e10;
+}
 
 static struct standing
 standing_of(struct trial *trial, uint32_t key)
@@ -282,6 +315,8 @@ standing_of(struct trial *trial, uint32_t key)
             own.must_match = false;
         }
     }
+    if (own.may_match && model_is_scored(query))
+        rank_by_score(trial, key, &own);
     return own;
 }
 
@@ -307,6 +342,17 @@ check_place(struct trial *trial, uint32_t key, uint32_t place)
     return (place >= least && place <= most) ||
            REJECT(trial, "key %u is in place %u, not %u to %u", key, place,
                   least, most);
+}
+
+static bool
+check_score(struct trial *trial, uint32_t key, struct bytes *rest)
+{
+    double score = strtod(reply_take_string(rest).data, NULL);
+
+    return trial->certain == NULL ||
+           fabs(score + trial->keys[key].best) < 1e-8 ||
+           REJECT(trial, "key %u has the score %g, not %g", key, score,
+                  -trial->keys[key].best);
 }
 
 static bool
@@ -389,7 +435,9 @@ check_results(struct trial *trial, struct bytes rest)
             return REJECT(trial, "key %u comes twice", key);
         if (count > 0 && is_ahead(trial, key, last))
             return REJECT(trial, "key %u comes after %u", key, last);
-        if ((query->has_content && !check_content(trial, key, &rest)) ||
+        if ((query->order == BY_SHOWN_SCORE &&
+             !check_score(trial, key, &rest)) ||
+            (query->has_content && !check_content(trial, key, &rest)) ||
             !check_place(trial, key, query->offset + count))
             return false;
         trial->keys[key].is_returned = true;
@@ -420,6 +468,7 @@ history_judge(const struct search_history *history,
     bool is_right;
 
     trial.keys = mem_must(history->key_count * sizeof(*trial.keys));
+    find_certain(&trial);
     for (uint32_t key = 0; key < history->key_count; key++) {
         trial.keys[key] = standing_of(&trial, key);
         trial.may_match += trial.keys[key].may_match;
@@ -428,6 +477,7 @@ history_judge(const struct search_history *history,
     is_right = call->query.is_info ? check_info(&trial, reply)
                                    : check_results(&trial, reply);
     mem_free(trial.keys);
+    mem_free(trial.certain);
     buf_deinit(&trial.docs);
     return is_right;
 }

@@ -166,6 +166,68 @@ model_rank(const struct model_query *query, const struct doc *doc)
     return strtod(doc->n, NULL) * (query->order == BY_NUMBER ? 1 : -1);
 }
 
+/* ---- Scores ---- */
+
+/* Count the words of a text that equal `word`, or all if that is NULL. */
+static uint32_t
+count_words(const char *text, const char *word)
+{
+    uint32_t count = 0;
+
+    for (size_t size; *text != '\0'; text += size + (text[size] != '\0')) {
+        size = strcspn(text, " ");
+        count += word == NULL ||
+                 (size == strlen(word) && strncmp(text, word, size) == 0);
+    }
+    return count;
+}
+
+static uint32_t
+frequency_of(enum term_kind kind, const char *word, const struct doc *doc)
+{
+    if (kind == TERM_ALL) return 1;
+    return kind == TERM_TAG ? has_item(doc->tag, word, false)
+                            : count_words(doc->text, word);
+}
+
+static double
+score_term(const struct model_query *query, const struct model_term *term,
+           const struct doc *docs, uint32_t count, const struct doc *doc)
+{
+    double all = 0, with = 0, length = 0, frequency, rarity;
+    const char *word = term->word;
+
+    if (term->is_negated || !has_term(query, term, doc) ||
+        term->kind == TERM_NUMBER || term->kind > TERM_PREFIX)
+        return 0;
+    /* A prefix scores the first word that fits. Only "cat" fits another. */
+    if (term->kind == TERM_PREFIX && count_words(doc->text, word) == 0)
+        word = "catalog";
+    for (uint32_t key = 0; key < count; key++) {
+        if (!is_indexed(query->index, key, &docs[key])) continue;
+        all++;
+        length += count_words(docs[key].text, NULL);
+        with += frequency_of(term->kind, word, &docs[key]) > 0;
+    }
+    if (length == 0) return 0;
+    frequency = frequency_of(term->kind, word, doc);
+    rarity =
+        term->kind == TERM_ALL ? 1 : log(1 + (all - with + 0.5) / (with + 0.5));
+    return rarity * 2.2 * frequency /
+           (frequency +
+            1.2 * (0.25 + 0.75 * count_words(doc->text, NULL) * all / length));
+}
+
+double
+model_score(const struct model_query *query, const struct doc *docs,
+            uint32_t count, uint32_t key)
+{
+    double sum = score_term(query, &query->terms[0], docs, count, &docs[key]);
+
+    if (query->terms[1].kind == TERM_ALL) return sum;
+    return sum + score_term(query, &query->terms[1], docs, count, &docs[key]);
+}
+
 /* ---- Writes ---- */
 
 static struct doc
@@ -424,6 +486,9 @@ print_term(struct buf *out, const struct model_term *term)
 void
 model_print_query(struct buf *out, const struct model_query *query)
 {
+    static const char *const orders[] = {" SCORER DOCSCORE", "",
+                                         " WITHSCORES",      " SORTBY n",
+                                         " SORTBY n DESC",   ""};
     const char *name = model_index_name(query->index);
 
     if (query->is_info) {
@@ -440,9 +505,7 @@ model_print_query(struct buf *out, const struct model_query *query)
     if (query->order == BY_DISTANCE)
         buf_must_printf(out, "=>[KNN %u @v $b]", query->count);
     buf_must_printf(out, "' LIMIT %u %u%s%s", query->offset, query->count,
-                    query->order == BY_NUMBER        ? " SORTBY n"
-                    : query->order == BY_NUMBER_DOWN ? " SORTBY n DESC"
-                                                     : "",
+                    orders[query->order],
                     query->has_content ? "" : " NOCONTENT");
     if (query->order == BY_DISTANCE || query->terms[0].kind == TERM_RADIUS) {
         buf_must_printf(out, " PARAMS 2 b");

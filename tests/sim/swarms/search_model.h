@@ -68,7 +68,14 @@ struct model_term {
     int low, high;
 };
 
-enum model_order { BY_KEY, BY_NUMBER, BY_NUMBER_DOWN, BY_DISTANCE };
+enum model_order {
+    BY_KEY,
+    BY_RELEVANCE,
+    BY_SHOWN_SCORE,
+    BY_NUMBER,
+    BY_NUMBER_DOWN,
+    BY_DISTANCE
+};
 
 struct model_query {
     enum model_index index;
@@ -96,8 +103,19 @@ struct model_query model_any_query(struct rng *rng, uint32_t keys);
 void model_print_query(struct buf *out, const struct model_query *query);
 bool model_matches(const struct model_query *query, uint32_t key,
                    const struct doc *doc);
-/* Results are in ascending order of this, and then of their keys. */
+/* Results are in ascending order of this, and then of their keys. It is not for
+ * an order by score. */
 double model_rank(const struct model_query *query, const struct doc *doc);
+
+static inline bool
+model_is_scored(const struct model_query *query)
+{
+    return query->order == BY_RELEVANCE || query->order == BY_SHOWN_SCORE;
+}
+
+/* Return the score of a match. `docs` has the value of every key. */
+double model_score(const struct model_query *query, const struct doc *docs,
+                   uint32_t count, uint32_t key);
 
 /* Add a field of a reply to the document. "$" is a whole JSON document. */
 void model_read_field(struct doc *doc, struct bytes name, struct bytes value);

@@ -139,6 +139,9 @@ CASE(diagnosis, follows_a_ring_down_to_its_last_node)
         &bed,
         "Conditional writes (SET NX, INCR, SADD, lists, scripts) fail on 50.0% "
         "of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
+    bed.input.has_indexes = true;
+    expect(&bed, "keys.\nAll searches fail, because they need every slot.\n");
+    bed.input.has_indexes = false;
     expect(&bed, "make sure that they are stopped. Then remove them, which "
                  "loses the data that no live node has: "
                  "kula-ctl remove c2 c3 --force\n");

@@ -68,8 +68,9 @@ search(struct store *store, const struct schema *schema, uint64_t kind)
     static const float vector[DIMENSIONS] = {1, -2, 3};
     struct scan_request request = {
         .store = store,
-        .query = query_of(schema, kind ? "*=>[KNN 7 @v $q]" : "-@t:{other}",
-                          "SORTBY n", vector, DIMENSIONS),
+        .query =
+            query_of(store, schema, kind ? "*=>[KNN 7 @v $q]" : "-@t:{other}",
+                     "SORTBY n", vector, DIMENSIONS),
         .wanted = 7,
         .reads_results = true};
     struct scan *scan = scan_all(&request);

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { ARGS_MAX = 40, DIMENSIONS = 40, NAME_BYTES = 32 };
+enum { ARGS_MAX = 300, DIMENSIONS = 40, NAME_BYTES = 32 };
 
 #define VECTOR_FIELD(metric)                                                   \
     "VECTOR FLAT 6 TYPE FLOAT32 DIM 40 DISTANCE_METRIC " metric
@@ -49,15 +49,17 @@ schema_of(const char *text)
 
 /* The query may use the parameter $q. */
 static inline struct query *
-query_of(const struct schema *schema, const char *text, const char *options,
-         const float *vector, size_t dimensions)
+query_of(const struct store *store, const struct schema *schema,
+         const char *text, const char *options, const float *vector,
+         size_t dimensions)
 {
     struct bytes args[ARGS_MAX] = {
         bytes_str(text), BYTES_LIT("PARAMS"), BYTES_LIT("2"), BYTES_LIT("q"),
         bytes_of(vector, dimensions * sizeof(float))};
     struct query_error error = {0};
     struct query *query =
-        query_parse(schema, args, 5 + split_words(options, args + 5), &error);
+        query_parse(schema, &store->hash_key, QUERY_DIALECT_2, args,
+                    5 + split_words(options, args + 5), &error);
 
     if (query == NULL) printf("%s %s: %s\n", text, options, error.text);
     ASSERT(query != NULL);

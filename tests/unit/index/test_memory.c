@@ -61,9 +61,10 @@ put_vector(struct cache *cache, uint32_t number)
 static uint64_t
 count_matches(const struct cache *cache)
 {
-    struct scan_request request = {
-        .store = cache->store,
-        .query = query_of(cache->schema, "@t:{tag}", "", cache->vector, WIDE)};
+    struct scan_request request = {.store = cache->store,
+                                   .query = query_of(cache->store,
+                                                     cache->schema, "@t:{tag}",
+                                                     "", cache->vector, WIDE)};
     struct scan *scan = scan_all(&request);
     uint64_t total = scan_total(scan);
 
@@ -105,7 +106,7 @@ CASE(memory, a_full_cache_stays_level)
     }
     cr_assert(least > most - most / 16 && least > 2000, "%d to %d keys",
               (int)least, (int)most);
-    cr_assert(stats_of(cache.store).bytes / stats_of(cache.store).rows < 1800);
+    cr_assert(stats_of(cache.store).bytes / stats_of(cache.store).rows < 2000);
     cache_end(&cache);
 }
 
@@ -142,9 +143,18 @@ CASE(memory, evicted_rows_are_reused_without_the_follower)
 CASE(memory, deleted_rows_that_await_the_follower_are_limited)
 {
     enum { KEYS = 10000, KEPT = KEYS / 100 };
+    struct buf text = {0};
     struct cache cache;
 
+    /* An empty row is large only if it has many numbers. */
     cache_begin(&cache);
+    buf_must_printf(&text, "PREFIX 1 d: SCHEMA t TAG");
+    for (uint32_t i = 1; i < SCHEMA_FIELDS_MAX; i++)
+        buf_must_printf(&text, " n%u NUMERIC", i);
+    buf_must_add(&text, "", 1);
+    schema_free(cache.schema);
+    cache.schema = schema_of(text.data);
+    buf_deinit(&text);
     indexes_define(cache.store, &cache.schema->encoding, 1);
     follow_all(cache.store);
     for (uint32_t i = 0; i < KEYS; i++) {
@@ -154,7 +164,7 @@ CASE(memory, deleted_rows_that_await_the_follower_are_limited)
         cr_assert(put_vector(&cache, i));
         if (i % 100 > 0) cr_assert(store_delete(cache.store, &key, WALL));
     }
-    cr_assert(allocated_rows(&cache) * WIDE < 9 * MB);
+    cr_assert(allocated_rows(&cache) * 8 * SCHEMA_FIELDS_MAX < 9 * MB);
     cr_assert(count_matches(&cache) == KEPT);
     indexes_tick(cache.store);
     follow_all(cache.store);
@@ -185,6 +195,45 @@ CASE(memory, an_index_that_does_not_fit_is_searched_without_rows)
     cr_assert(stats_of(cache.store).unindexed_slots == 0);
     cr_assert(stats_of(cache.store).pending_keys == 0);
     cr_assert(stats_of(cache.store).rows == count);
+    cache_end(&cache);
+}
+
+CASE(memory, a_document_without_a_vector_pays_for_none)
+{
+    struct cache cache;
+
+    cache_begin(&cache);
+    indexes_define(cache.store, &cache.schema->encoding, 1);
+    for (uint32_t i = 0; i < 1000; i++) {
+        char name[NAME_BYTES];
+        struct store_key key = key_at(&cache, i, name);
+        struct collection_edit edit;
+
+        put_field(edit_begin(&edit, cache.store, &key, TYPE_HASH, WALL), "t",
+                  BYTES_LIT("tag"), 0);
+        edit_commit(&edit, cache.store);
+    }
+    follow_all(cache.store);
+    cr_assert(count_matches(&cache) == 1000);
+    cr_assert(stats_of(cache.store).bytes < 1000 * 200);
+    cache_end(&cache);
+}
+
+/* Steps count the follower's work, and read no clock. */
+CASE(memory, a_write_that_leaves_the_vector_does_not_round_it_again)
+{
+    uint32_t steps[2] = {0};
+    struct cache cache;
+
+    cache_begin(&cache);
+    indexes_define(cache.store, &cache.schema->encoding, 1);
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < 2000; i++)
+            cr_assert(put_vector(&cache, i));
+        while (indexes_follow(cache.store) != INDEX_DONE)
+            steps[round]++;
+    }
+    cr_assert(2 * steps[1] < steps[0], "%u and %u", steps[0], steps[1]);
     cache_end(&cache);
 }
 

@@ -40,7 +40,7 @@ check_pair(const struct schema_field *field, const void *row, const void *query)
     double exact = distance_exact(field, query, row);
     struct distance_bounds bounds;
 
-    quantized_encode(field, row, code);
+    quantized_encode(field, row, 0, code);
     bounds = quantized_bounds(target, code, code);
     cr_assert(bounds.low <= exact && exact <= bounds.high,
               "metric %d, %u dimensions: %.17g is outside %.17g to %.17g",

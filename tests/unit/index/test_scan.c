@@ -5,6 +5,7 @@
 #include "indexed.h"
 #include "storage/persist/cold_reads.h"
 #include "storage/query/match.h"
+#include "storage/query/tally.h"
 #include "storage/store/expire.h"
 #include "storage/store/fetch.h"
 #include "storage/store/moving.h"
@@ -42,6 +43,7 @@ struct expected {
 struct answer {
     struct expected *rows; /* all matches, in order */
     uint32_t count, malformed;
+    bool counts; /* for the query's tally, in place of all that */
 };
 
 static bool
@@ -329,7 +331,10 @@ expect(struct query *query, struct document *document, struct bytes key)
                             ? match_sort_value(query, document->values[field])
                             : BYTES_LIT("");
     struct expected row = {0};
+    char room[8];
 
+    if (query->order == QUERY_BY_SCORE)
+        sort = match_sort_number(room, match_score(query, document));
     buf_must_add(&row.bytes, key.data, key.size);
     buf_must_add(&row.bytes, sort.data, sort.size);
     cr_assert(match_content(query, document, 0, &row.bytes));
@@ -338,7 +343,7 @@ expect(struct query *query, struct document *document, struct bytes key)
     row.result.content = buf_rest(&row.bytes, key.size + sort.size);
     if (knn != NULL)
         row.result.distance =
-            match_distance(query, knn, document->values[knn->field]);
+            leaf_distance(query, knn, document->values[knn->field]);
     return row;
 }
 
@@ -362,7 +367,9 @@ walk_key(struct world *world, struct query *query, const struct store_key *key,
         store_expiry_clock(store, world->wall_ms);
     status = document_read(document, query->schema, view.collection);
     answer->malformed += status == DOCUMENT_MALFORMED;
-    if (status == DOCUMENT_OK && match_document(query, document))
+    if (status == DOCUMENT_OK && answer->counts)
+        match_count(query, document);
+    else if (status == DOCUMENT_OK && match_document(query, document))
         answer->rows[answer->count++] = expect(query, document, key->name);
     collection_view_close(&view);
 }
@@ -371,7 +378,8 @@ static struct answer
 walk(struct world *world, const struct scan_request *request)
 {
     struct answer answer = {
-        .rows = mem_must(world->setup.keys * sizeof(struct expected))};
+        .rows = mem_must(world->setup.keys * sizeof(struct expected)),
+        .counts = request->counts};
     struct document document = {0};
 
     for (uint32_t i = 0; i < world->setup.keys; i++) {
@@ -415,9 +423,11 @@ random_query(struct world *world)
         "\"pear apple\"|ismissing(@n)",
         "-(@x:qu* @n<7)|@t:{b3}",
         "ismissing(@v)",
+        "~apples|(lime @n>3)=>{$weight:2}|@t:{b7|b8|b9}",
+        "%pea% ~*ppl*",
     };
     static const char *const orders[] = {"",
-                                         "NOCONTENT",
+                                         "NOCONTENT WITHSCORES",
                                          "SORTBY n DESC",
                                          "SORTBY x",
                                          "SORTBY t RETURN 1 n",
@@ -444,7 +454,7 @@ random_query(struct world *world)
     } else {
         (void)snprintf(text, sizeof(text), "%s", filter);
     }
-    return query_of(world->schemas[is_json], text,
+    return query_of(world->store, world->schemas[is_json], text,
                     orders[rng_below(&world->rng, kind < 2 ? 7 : 5)], vector,
                     DIMENSIONS);
 }
@@ -571,7 +581,8 @@ check_page(struct world *world, struct scan_request request,
            const struct answer *answer)
 {
     struct bytes keys[5] = {BYTES_LIT("d:absent"), BYTES_LIT("e:8")};
-    struct answer page = {answer->rows, (uint32_t)min_u64(answer->count, 3), 0};
+    struct answer page = {answer->rows, (uint32_t)min_u64(answer->count, 3), 0,
+                          false};
     struct scan *scan;
 
     for (uint32_t i = 0; i < page.count; i++)
@@ -581,6 +592,33 @@ check_page(struct world *world, struct scan_request request,
     scan = run_scan(world, &request, NOTHING);
     if (scan != NULL) check_results(world, &request, scan, &page, &page);
     scan_free(scan);
+}
+
+/* The scan's tally equals the walk's, and the query then has it. */
+static void
+check_tally(struct world *world, struct scan_request request)
+{
+    struct buf walked = {0}, scanned = {0};
+    struct query *query = request.query;
+    struct answer answer;
+    struct scan *scan;
+
+    request.counts = true;
+    request.wanted = 0;
+    cr_assert(tally_reset(query));
+    answer = walk(world, &request);
+    answer_free(&answer);
+    tally_write(query, &walked);
+    scan = run_scan(world, &request, chance(world, 2) ? REPLACE : NOTHING);
+    tally_write(query, &scanned);
+    cr_assert(scan == NULL ||
+                  bytes_equal(buf_bytes(&walked), buf_bytes(&scanned)),
+              "seed %llu", (unsigned long long)world->seed);
+    scan_free(scan);
+    query->words.has_failed = false;
+    cr_assert(tally_reset(query) && tally_add(query, buf_bytes(&walked)));
+    buf_deinit(&walked);
+    buf_deinit(&scanned);
 }
 
 static void
@@ -595,9 +633,11 @@ check_search(struct world *world)
         .slots = chance(world, 2) ? &slots : NULL,
         .wanted = sizes[rng_below(&world->rng, ARRAY_LEN(sizes))],
         .reads_results = !chance(world, 3)};
-    struct answer before = walk(world, &request), after = before;
+    struct answer before, after;
     struct scan *scan;
 
+    if (request.query->needs_tally) check_tally(world, request);
+    before = after = walk(world, &request);
     spill_some(world);
     scan = run_scan(world, &request, disturbance);
     if (disturbance == DELETE) after = walk(world, &request);
@@ -709,11 +749,12 @@ request_for(struct world *world, const char *text, const char *options)
 {
     static const float vector[DIMENSIONS] = {1, 2, 3};
 
-    return (struct scan_request){
-        .store = world->store,
-        .query = query_of(world->schemas[0], text, options, vector, DIMENSIONS),
-        .wanted = 10,
-        .reads_results = true};
+    return (struct scan_request){.store = world->store,
+                                 .query = query_of(world->store,
+                                                   world->schemas[0], text,
+                                                   options, vector, DIMENSIONS),
+                                 .wanted = 10,
+                                 .reads_results = true};
 }
 
 /* Each step removes the best keys, so no guess is ever confirmed. */
@@ -751,6 +792,13 @@ CASE(scan, ends_while_its_best_results_keep_being_deleted)
     }
 }
 
+static uint64_t
+retired_blocks(const struct world *world)
+{
+    return indexes_find(indexes_of(world->store), world->schemas[0]->encoding)
+        ->table.retired_count;
+}
+
 CASE(scan, counts_each_key_once_while_its_row_moves)
 {
     struct scan_request request;
@@ -778,7 +826,7 @@ CASE(scan, counts_each_key_once_while_its_row_moves)
         (void)follow(&world);
     }
     settle(&world);
-    cr_assert(indexes_of(world.store)->first->next->table.retired_count > 0);
+    cr_assert(retired_blocks(&world) > 0);
     for (size_t i = 0; i < ARRAY_LEN(scans); i++) {
         uint32_t budget = UINT32_MAX;
 
@@ -787,7 +835,7 @@ CASE(scan, counts_each_key_once_while_its_row_moves)
         scan_free(scans[i]);
         settle(&world);
     }
-    cr_assert(indexes_of(world.store)->first->next->table.retired_count == 0);
+    cr_assert(retired_blocks(&world) == 0);
     answer_free(&answer);
     query_free(request.query);
     world_end(&world);
@@ -911,5 +959,33 @@ CASE(scan, walks_more_keys_with_near_hashes_than_one_list_holds)
         settle(&world);
     }
     query_free(request.query);
+    world_end(&world);
+}
+
+/* Its row has no list of terms, so every search for a word must read it. */
+CASE(scan, finds_a_word_in_a_text_that_is_too_long_to_list)
+{
+    struct scan_request request;
+    struct collection_edit edit;
+    struct buf text = {0};
+    struct store_key key;
+    struct world world;
+    struct scan *scan;
+
+    begin_filled(&world, (struct setup){.slots = 8, .keys = 100});
+    while (text.used < 2 << 20)
+        buf_must_printf(&text, "mango ");
+    key = store_key(world.store, 0, BYTES_LIT("d:long"));
+    put_field(edit_begin(&edit, world.store, &key, TYPE_HASH, WALL), "x",
+              buf_bytes(&text), 0);
+    edit_commit(&edit, world.store);
+    settle(&world);
+    cr_assert(stats_of(world.store).bytes < 100000);
+    request = request_for(&world, "mangos", "NOCONTENT");
+    scan = scan_all(&request);
+    cr_assert(scan_failure(scan) == SCAN_OK && scan_total(scan) == 1);
+    scan_free(scan);
+    query_free(request.query);
+    buf_deinit(&text);
     world_end(&world);
 }

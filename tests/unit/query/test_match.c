@@ -3,6 +3,7 @@
  */
 #include "base/rng.h"
 #include "storage/query/distance.h"
+#include "storage/query/tally.h"
 #include "support/case.h"
 #include "support/documents.h"
 #include "support/fault.h"
@@ -12,7 +13,7 @@
 #define VECTOR(type) "VECTOR FLAT 6 DISTANCE_METRIC L2 DIM 2 TYPE " type
 #define HASH                                                                   \
     "SCHEMA t TEXT u TEXT NOSTEM c TAG d TAG SEPARATOR | CASESENSITIVE "       \
-    "n NUMERIC f TEXT SORTABLE UNF v " VECTOR("FLOAT16")
+    "n NUMERIC f TEXT SORTABLE UNF g GEO o TEXT NOINDEX v " VECTOR("FLOAT16")
 #define JSON                                                                   \
     "ON JSON SCHEMA $.t AS t TEXT $.c AS c TAG $..e AS e TAG $.n AS n "        \
     "NUMERIC $.v AS v " VECTOR("FLOAT16")
@@ -65,7 +66,7 @@ expect_matches(const char *document, const char *options, const char *hits,
             cr_expect(match_document(trial.query, &trial.sample.document) ==
                           is_hit,
                       "%s in %s", text, document);
-            cr_expect(sample_passes_signatures(&trial.sample, trial.query),
+            cr_expect(sample_agrees_with_row(&trial.sample, trial.query),
                       "%s in %s", text, document);
             trial_deinit(&trial);
             mem_free(text);
@@ -81,7 +82,7 @@ CASE(match, words_are_folded_stemmed_and_split)
                    "@u:walk;@u:cat;the;oresund;b;x;@t:(dog cats); ;dog-cats");
     expect_matches("t=walking", "VERBATIM", "walking", "walk");
     expect_matches("t=walking", "", "walk*;*king;*lki*;walking*",
-                   "king*;*walk;walkings*;*kl*");
+                   "king*;*walki;walkings*;*kl*");
     expect_matches("t=red", "PARAMS 6 w RED e  o red|x", "$w;@t:$w;$w*",
                    "red $e;$o");
     expect_matches("t=\xff\xc3 \xe2\x84\xaa \xc8\xba", "",
@@ -132,7 +133,7 @@ CASE(words, skipping_loses_no_word_that_contains_the_part)
 }
 
 /* Matching relies on this property of libstemmer. */
-CASE(words, a_word_begins_with_the_start_of_its_stem)
+CASE(words, a_stem_differs_from_its_word_only_at_its_end)
 {
     static const char *const ends[] = {
         "",     "s",      "y",       "ed",  "ies",  "ied",   "ing",   "ying",
@@ -145,11 +146,12 @@ CASE(words, a_word_begins_with_the_start_of_its_stem)
         for (end = 0; end < sizeof(ends) / sizeof(ends[0]); end++) {
             const char head[] = {(char)('a' + i / 27),
                                  (char)(i % 27 < 26 ? 'a' + i % 27 : 0), 0};
-            struct bytes start;
+            struct bytes stem;
 
             (void)snprintf(word, sizeof(word), "%s%s", head, ends[end]);
-            start = words_stem_start(words_stem(&words, bytes_str(word)));
-            cr_expect(strncmp(word, start.data, start.size) == 0, "%s", word);
+            stem = words_stem(&words, bytes_str(word));
+            cr_expect(strncmp(word, stem.data, max_u64(stem.size, 3) - 2) == 0,
+                      "%s", word);
         }
     }
     words_deinit(&words);
@@ -171,6 +173,66 @@ CASE(match, operators_bind_as_in_the_grammar)
                    "@t:-hen;-(red cat);-@n:[1 2];ismissing(@n);-ismissing(@t)",
                    "-*;cat (dog|hen);-red cat|dog;@t:(red hen);ismissing(@t);"
                    "ismissing");
+}
+
+CASE(match, dialect_1_binds_as_in_redis)
+{
+    expect_matches("t=red fox;u=hen;c=x;n=1", "DIALECT 1",
+                   "@t:red fox;-red cat;cat dog|red fox;@c:{x} cat|hen;"
+                   "(@t:'red fox');cat|dog|hen;@t:red the hen;-cat -dog;"
+                   "@c:{y}|@c:{x};@t:red hen @n==1;~cat dog",
+                   "@t:red hen;-cat \"dog\";@c:{y} cat|hen;(-@t:'red fox');"
+                   "cat @c:{y}|@n:[5];cat red*|hen");
+}
+
+CASE(match, dialect_2_has_the_quirks_of_redis)
+{
+    expect_matches("t=red fox 7;u=hen;c=x", "PARAMS 2 p hen",
+                   "-red cat*;red|cat @c:{y};cat|dog|red @c:{x};'red fox'",
+                   "@t:red $p;@t:red he*;red|cat|dog @c:{y};'fox red';red -8;"
+                   "red-7");
+}
+
+/* Nodes of release 1.0 answer other parts of the same search. */
+CASE(match, below_level_13_a_query_means_what_it_did)
+{
+    expect_matches("t=red fox ads agre;u=hen walk;c='a',b  c,d",
+                   "LEVEL12 DIALECT 1",
+                   "@t:red hen;'fox red';red -8;ad;red|cat|dog @c:{y};"
+                   "@c:{'a'};@c:{b  c};@c:{\\d}",
+                   "-red cat;walking;agreed;@c:{'d'}");
+    expect_matches("t=ads agre;u=walk", "", "walking;agreed", "ad;@u:walking");
+    expect_matches("t=happy", "LEVEL12", "*ppy", "*ppi");
+    expect_matches("t=happy", "", "*ppy;*ppi", "happi*");
+}
+
+CASE(match, a_tag_has_the_spellings_of_redis)
+{
+    const char *document = "c=san jose,corp\\admin,eu-west,x  y,'tis";
+
+    expect_matches(document, "PARAMS 2 p eu\\-west",
+                   "@c:{'san jose'};@c:{san   jose};@c:{\"corp\\admin\"};"
+                   "@c:{corp\\\\admin};@c:{$p};@c:{'x  y'};@c:{x\\ \\ y};"
+                   "@c:{'tis|'z'}",
+                   "@c:{x  y};@c:{\"san  jose\"}");
+    expect_matches(document, "DIALECT 1", "@c:{'san  jose'}", "@c:{'x  y'}");
+}
+
+CASE(match, a_fuzzy_word_counts_edits_of_characters)
+{
+    expect_matches("t=Grüße kitten", "",
+                   "%grüße%;%gruße%;%grße%;%grüßen%;%%gruse%%;%%%sitting%%%",
+                   "%gruse%;%%sitting%%;%iktten%;@u:%kitten%");
+}
+
+CASE(match, points_filters_and_fields_without_an_index)
+{
+    expect_matches("g=13.4,52.5;o=fox", "",
+                   "@g:[13.4 52.6 11.2 km];@g:[13.4 52.5 1 M];-@o:fox",
+                   "@g:[13.4 52.6 11.1 km];@g:[13.4 52.6 6 mi];fox;@o:fox;fo*");
+    expect_matches("t=fox;n=2", "FILTER n (1 2 FILTER n -inf +inf", "fox|hen",
+                   "hen;the");
+    expect_matches("t=fox;n=2", "FILTER n 1 (2", "", "fox;*");
 }
 
 CASE(match, tags_are_whole_and_trimmed)
@@ -241,6 +303,34 @@ CASE(document, a_malformed_number_or_vector_leaves_it_out)
     }
     schema_free(schemas[0]);
     schema_free(schemas[1]);
+}
+
+CASE(document, each_level_leaves_out_its_own)
+{
+    struct query_error error;
+    struct schema *schema = schema_from(
+        "ON JSON SCHEMA $.g GEO $.c[*] AS v " VECTOR("FLOAT16"), &error);
+    struct query *query =
+        query_from(schema, "*=>[KNN 1 @v $q]", TARGET, &error);
+    struct sample sample;
+    const struct document *document = &sample.document;
+
+    sample_init(&sample, "{\"g\":\"1, 2\",\"c\":[[9,9],null,[2.125,4.125]]}");
+    cr_assert(sample_read(&sample, schema) == DOCUMENT_OK);
+    cr_expect(document->is_left_out[DOCUMENT_LEVEL_12] &&
+              !document->is_left_out[DOCUMENT_LEVEL_13]);
+    cr_expect(leaf_distance(query, query->vectors, document->values[1]) == 4);
+    sample_deinit(&sample);
+    sample_init(&sample, "{\"g\":\"1,99\"}");
+    cr_assert(sample_read(&sample, schema) == DOCUMENT_OK);
+    cr_expect(!document->is_left_out[DOCUMENT_LEVEL_12] &&
+              document->is_left_out[DOCUMENT_LEVEL_13]);
+    sample_deinit(&sample);
+    sample_init(&sample, "{\"c\":[[1,2,3],[4]]}");
+    cr_expect(sample_read(&sample, schema) == DOCUMENT_MALFORMED);
+    sample_deinit(&sample);
+    query_free(query);
+    schema_free(schema);
 }
 
 CASE(document, it_has_the_first_expiry_of_an_indexed_field)
@@ -415,23 +505,164 @@ CASE(match, a_result_shows_the_fields_that_were_asked_for)
                    "__v_score 1 n 1 $ {\"n\":1,\"v\":[2.125,1.125]}");
 }
 
-/* Stemming it would hold its slot for long, after each write of the key. */
-CASE(match, a_long_value_of_few_words_is_not_read_for_its_signature)
+CASE(match, a_long_document_is_split_once_and_not_read_without_end)
 {
-    struct buf hash = {0};
+    struct buf hash = {0}, text = {0};
     struct trial trial;
 
-    buf_must_printf(&hash, "u=short;t=");
-    while (hash.used < 100000)
-        buf_must_printf(&hash, "request handled ");
+    buf_must_printf(&hash, "t=");
+    while (hash.used < 200000)
+        buf_must_printf(&hash, "request ");
+    buf_must_printf(&hash, "handled%c", 0);
+    for (int is_phrase = 0; is_phrase < 2; is_phrase++) {
+        text.used = 0;
+        buf_must_printf(&text, "%s", is_phrase ? "\"" : "");
+        for (int i = 0; i < 2000; i++)
+            buf_must_printf(&text, "request%s", is_phrase ? " " : "x|");
+        buf_must_printf(&text, "handled%s%c", is_phrase ? "\"" : "", 0);
+        trial_init(&trial, hash.data, text.data, "");
+        cr_expect(match_document(trial.query, &trial.sample.document) !=
+                  is_phrase);
+        cr_expect((trial.query->work > trial.query->work_max) == is_phrase);
+        cr_expect(lt(u64, trial.query->work, is_phrase ? 80000000 : 2000000));
+        trial_deinit(&trial);
+    }
+    buf_deinit(&hash);
+    buf_deinit(&text);
+}
+
+/* ---- scores ---- */
+
+static const char *const corpus[] = {"t=walking walks home;c=a,b",
+                                     "t=walk;u=home home;c=a", "u=far away"};
+
+/* Each document is counted on its own, as if by another node. */
+static double
+score_of(const char *fields, const char *text, const char *options,
+         size_t which)
+{
+    struct query_error error;
+    struct schema *schema = schema_from(fields, &error);
+    struct query *query = query_from(schema, text, options, &error);
+    struct buf parts[ARRAY_LEN(corpus)] = {0};
+    struct sample sample;
+    double score;
+
+    cr_assert(query != NULL, "%s: %s", text, error.text);
+    for (size_t i = 0; i < ARRAY_LEN(corpus); i++) {
+        sample_init(&sample, corpus[i]);
+        cr_assert(sample_read(&sample, schema) == DOCUMENT_OK);
+        cr_assert(tally_reset(query));
+        match_count(query, &sample.document);
+        tally_write(query, &parts[i]);
+        sample_deinit(&sample);
+    }
+    cr_assert(tally_reset(query));
+    for (size_t i = 0; i < ARRAY_LEN(corpus); i++) {
+        cr_assert(tally_add(query, buf_bytes(&parts[i])));
+        buf_deinit(&parts[i]);
+    }
+    sample_init(&sample, corpus[which]);
+    cr_assert(sample_read(&sample, schema) == DOCUMENT_OK);
+    cr_assert(match_document(query, &sample.document), "%s", text);
+    score = match_score(query, &sample.document);
+    sample_deinit(&sample);
+    query_free(query);
+    schema_free(schema);
+    return score;
+}
+
+/* For a term of `count` documents, in the first. The average length is 4. */
+static double
+bm25(double count, double frequency)
+{
+    return log(1 + (3 - count + 0.5) / (count + 0.5)) * 2.2 * frequency /
+           (frequency + 1.2 * (0.25 + 0.75 * 3 / 4));
+}
+
+CASE(score, it_is_the_sum_of_bm25_over_the_matching_parts)
+{
+    const char *fields = "SCORE 0.5 SCHEMA t TEXT u TEXT WEIGHT 2.5 c TAG";
+    const double word = bm25(1, 1), stem = bm25(1, 2), home = bm25(2, 1);
+    const struct {
+        const char *text;
+        double score;
+    } rows[] = {
+        {"walks", word + stem},
+        {"walks=>{$weight:3}", 3 * word + stem},
+        {"(walks|far|home)=>{$weight:3}", 3 * (word + stem + home)},
+        {"@t:home ~far -away", home},
+        {"(home far)|walk", stem},
+        {"\"walks home\"", word + home},
+        {"wal*", word},
+        {"*alk*", stem},
+        {"@c:{a|b|z}", home + word},
+        {"*", 2.2 / (1 + 1.2 * (0.25 + 0.75 * 3 / 4))},
+        {"-far", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect(epsilon_eq(dbl,
+                             score_of(fields, rows[i].text, "WITHSCORES", 0),
+                             0.5 * rows[i].score, 1e-11),
+                  "%s", rows[i].text);
+    cr_expect(score_of(fields, "home", "WITHSCORES SCORER DOCSCORE", 1) == 0.5);
+    cr_expect(score_of("SCHEMA c TAG", "@c:{a}", "WITHSCORES", 1) == 0);
+}
+
+CASE(score, only_the_first_200_terms_of_a_pattern_count)
+{
+    struct buf hash = {0}, written = {0};
+    struct trial trial;
+
+    buf_must_printf(&hash, "t=");
+    for (int i = 300; i > 0; i--)
+        buf_must_printf(&hash, "w%03d ", i);
     buf_must_add(&hash, "", 1);
-    trial_init(&trial, hash.data, "handle", "");
-    cr_expect(document_signature(&trial.sample.document, 0) == UINT64_MAX);
-    cr_expect(document_signature(&trial.sample.document, 1) ==
-              words_bit(BYTES_LIT("short")));
-    cr_expect(match_document(trial.query, &trial.sample.document));
+    trial_init(&trial, hash.data, "w*", "");
+    cr_assert(tally_reset(trial.query));
+    match_count(trial.query, &trial.sample.document);
+    tally_write(trial.query, &written);
+    cr_assert(tally_reset(trial.query));
+    cr_assert(tally_add(trial.query, buf_bytes(&written)));
+    for (int i = 200; i <= 201; i++)
+        cr_expect((tally_pattern_rarity(trial.query,
+                                        &trial.query->nodes[trial.query->root],
+                                        bytes_str(i == 200 ? "w200" : "w201")) >
+                   0) == (i == 200));
+    written.used--;
+    cr_expect(not(tally_add(trial.query, buf_bytes(&written))));
     trial_deinit(&trial);
     buf_deinit(&hash);
+    buf_deinit(&written);
+}
+
+CASE(score, the_index_is_counted_only_if_the_order_or_reply_needs_it)
+{
+    static const struct {
+        const char *text, *options;
+        bool is_ranked, needs_tally;
+    } rows[] = {
+        {"fox", "", true, true},
+        {"@c:{a|b}", "", true, true},
+        {"@c:{a} @n>1 -fox", "", true, false},
+        {"*", "", true, false},
+        {"*", "WITHSCORES SORTBY n", false, true},
+        {"@n>1", "", false, false},
+        {"fox", "LIMIT 0 0", false, false},
+        {"fox", "SCORER DOCSCORE", false, false},
+        {"fox=>[KNN 1 @v $q]", TARGET, false, false},
+        {"fox", "LEVEL12", false, false},
+    };
+    struct trial trial;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        trial_init(&trial, "n=1", rows[i].text, rows[i].options);
+        cr_expect((trial.query->order == QUERY_BY_SCORE) == rows[i].is_ranked &&
+                      trial.query->needs_tally == rows[i].needs_tally,
+                  "row %zu", i);
+        trial_deinit(&trial);
+    }
 }
 
 CASE(match, a_failed_allocation_is_never_a_silent_miss)

@@ -69,7 +69,8 @@ CASE(schema, what_is_missing_or_mistaken_is_refused_by_name)
         {"LANGUAGE german SCHEMA t TEXT", "LANGUAGE german is not"},
         {"ON LIST SCHEMA t TEXT", "ON LIST is not"},
         {"SCHEMA t TEXT PHONETIC dm:en", "PHONETIC is not"},
-        {"SCHEMA t TEXT NOINDEX", "NOINDEX is not"},
+        {"SCHEMA t TEXT SORTABLE NOINDEX", NULL},
+        {"SCHEMA v " VECTOR(1) " NOINDEX", "NOINDEX is not"},
         {"SCHEMA t GEOSHAPE", "GEOSHAPE is not"},
         {"SCHEMA v VECTOR SVS-VAMANA 0", "SVS-VAMANA is not"},
         {"SCHEMA v VECTOR FLAT 2 TYPE INT8", "TYPE INT8 is not"},
@@ -126,14 +127,31 @@ CASE(schema, the_encoding_omits_temporary_and_the_case_of_keywords)
 CASE(query, what_is_missing_or_mistaken_is_refused_by_name)
 {
     static const char *const rows[][3] = {
-        {"%fix%", "", "ERR fuzzy terms are not supported"},
-        {"red ~fox", "", "optional terms"},
+        {"%fix%", "LEVEL12", "ERR a fuzzy term needs a higher feature level"},
+        {"red ~fox", "LEVEL12", "an optional term needs"},
+        {"@g:[13 52 10 km]", "LEVEL12", "a GEO query needs a higher"},
+        {"fox=>{$weight: 2}", "LEVEL12", "$weight needs"},
+        {"*", "LEVEL12 WITHSCORES", "ERR WITHSCORES needs"},
+        {"*", "LEVEL12 SCORER DOCSCORE", "ERR SCORER needs"},
+        {"*", "LEVEL12 FILTER n 1 2", "ERR FILTER needs"},
+        {"-@c:{a} @c:{b}", "DIALECT 1", "add parentheses or DIALECT 2"},
+        {"-fox (hen)", "DIALECT 1", "add parentheses or DIALECT 2"},
+        {"@t:fox|@c:hen", "DIALECT 1", "not a TEXT"},
+        {"@c:{a}|fox", "DIALECT 1", "add parentheses or DIALECT 2"},
+        {"-@c:{a} @n>1", "DIALECT 1", NULL},
+        {"%%fix%", "", "expected %"},
+        {"%%%%fix%%%%", "", "expected a term"},
         {"w'f?x'", "", "wildcard"},
         {"@c:{w'f?x'}", "", "wildcard"},
-        {"@g:[13 52 10 km]", "", "GEO queries"},
+        {"@g:[13 52 10 yd]", "", "m, km, mi or ft"},
+        {"@g:[13 92 10 km]", "", "a valid longitude"},
         {"@t|c:fox", "", "lists of fields"},
-        {"(fox)=>{$weight: 2}", "", "query attributes"},
-        {"*", "WITHSCORES", "ERR WITHSCORES is not supported"},
+        {"(fox)=>{$slop: 2}", "", "slop is not"},
+        {"fox=>{$weight: -2}", "", "not negative"},
+        {"*", "HIGHLIGHT", "ERR HIGHLIGHT is not supported"},
+        {"*", "SCORER TFIDF", "SCORER TFIDF is not"},
+        {"*", "FILTER t 1 2", "not a NUMERIC"},
+        {"*", "FILTER n 1 2]", "is not a number"},
         {"*", "DIALECT 3", "DIALECT 3 is not"},
         {"*", "SORTBY v", "SORTBY a vector"},
         {"*", "SORTBY absent", "`absent`"},
@@ -179,6 +197,7 @@ CASE(query, its_size_is_limited)
     expect_query(repeat(&text, "-", "(", 32, more.data), "", "32 levels");
     expect_query(repeat(&text, "", "@t:", 1000, "fox"), "", "32 levels");
     expect_query(repeat(&text, "", "* ", 65536, ""), "", "too many terms");
+    expect_query(repeat(&text, "", "a ", 300000, ""), "", "too many terms");
     expect_query(repeat(&text, "", range, 16, ""), BLOB, NULL);
     expect_query(repeat(&text, "", range, 17, ""), BLOB, "16 vectors");
     expect_query("*", repeat(&more, "RETURN 1025", " f#", 1025, ""), "1024");
@@ -187,6 +206,23 @@ CASE(query, its_size_is_limited)
     expect_query(repeat(&text, "", "@c:{$p}", 1024, ""), more.data, "16 MiB");
     buf_deinit(&text);
     buf_deinit(&more);
+}
+
+CASE(query, it_keeps_no_copy_of_a_parameter_for_each_use)
+{
+    struct buf text = {0}, options = {0};
+    struct query_error error;
+    struct schema *schema = schema_from(FIELDS, &error);
+    struct query *query = query_from(
+        schema, repeat(&text, "x", "|$p", 4000, ""),
+        repeat(&options, "PARAMS 2 p ", "zzzzzzzz", 500, ""), &error);
+
+    cr_assert(query != NULL, "%s", error.text);
+    cr_expect(lt(u64, query->bytes, 1 << 20));
+    query_free(query);
+    schema_free(schema);
+    buf_deinit(&text);
+    buf_deinit(&options);
 }
 
 CASE(query, a_clamp_counts_only_if_it_could_cut_the_reply)

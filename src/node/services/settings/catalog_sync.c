@@ -110,8 +110,10 @@ catalog_sync_take(struct worker *worker, enum peer_topic topic,
 
     if (topic != TOPIC_CATALOG_COMPARE) return false;
     is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
-    if (is_merged || answer.size == 0)
+    if (is_merged || answer.size == 0) {
         state_of(worker_node(worker))->is_complete = true;
+        catalog_note_comparison(catalog);
+    }
     access_follow_catalog(worker_node(worker), true);
     if (!is_merged) return false;
     (void)catalog_sync_save(worker_node(worker));

@@ -24,16 +24,8 @@ geo_point_arg(struct cmd_call *call, uint32_t at, struct geo_point *point)
 bool
 geo_unit_arg(struct cmd_call *call, uint32_t at, double *unit_m)
 {
-    static const struct {
-        const char *name;
-        double metres;
-    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(units); i++) {
-        *unit_m = units[i].metres;
-        if (cmd_arg_is(call, at, units[i].name)) return true;
-    }
+    *unit_m = geohash_unit_m(call->args[at]);
+    if (*unit_m > 0) return true;
     return arguments_fail(
         call, "ERR unsupported unit provided. please use M, KM, FT, MI");
 }

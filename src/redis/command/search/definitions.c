@@ -92,7 +92,7 @@ has_room_for_schema(struct catalog_record *const *records, size_t count,
             return true;
         schemas += !repeats_schema(records, count, i);
     }
-    return schemas < DEFINITIONS_SCHEMAS_MAX;
+    return schemas < DEFINITIONS_LEVEL_12_SCHEMAS_MAX;
 }
 
 /* Return the oldest temporary name whose schema has another name, or is the new
@@ -128,8 +128,10 @@ make_room(const struct cmd_call *call, struct bytes encoding,
     const char *error = NULL;
 
     if (count > 1) qsort(records, count, pointer_bytes, by_schema);
-    if (!has_room_for_schema(records, count, encoding))
-        error = "ERR the limit of 256 different index definitions is reached";
+    if (!cmd_has_level(shared, FEATURE_LEVEL_13) &&
+        !has_room_for_schema(records, count, encoding))
+        error = "ERR the limit of 256 different index definitions is reached; "
+                "kula-ctl upgrade finalize raises it";
     while (error == NULL && count >= DEFINITIONS_NAMES_MAX) {
         size_t at = find_spare_name(records, count, encoding);
 
@@ -138,7 +140,7 @@ make_room(const struct cmd_call *call, struct bytes encoding,
             break;
         }
         catalog_delete(shared->catalog, change, CATALOG_INDEXES,
-                       records[at]->name, call->wall_ms);
+                       records[at]->name, call->env->wall_ms);
         catalog_release(records[at]);
         memmove(&records[at], &records[at + 1], (--count - at) * pointer_bytes);
     }
@@ -171,34 +173,42 @@ refuse_name(const struct cmd_shared *shared, struct bytes name)
     return "Index already exists";
 }
 
-void
+/* Release 1.0 could not open such a definition. */
+static bool
+needs_level_13(const struct schema *schema)
+{
+    for (uint32_t i = 0; i < schema->field_count; i++)
+        if (schema_has_flag(&schema->fields[i], SCHEMA_NOINDEX)) return true;
+    return false;
+}
+
+bool
 definitions_create(struct cmd_call *call, struct bytes name,
-                   const struct schema *schema, bool is_temporary)
+                   const struct schema *schema, bool is_temporary,
+                   struct buf *change)
 {
     const struct cmd_shared *shared = call->env->shared;
-    struct buf change = {0}, value = {0};
+    struct buf value = {0};
     const char *error;
 
-    if (!definitions_permit(call, schema, USER_READ)) return;
+    if (!definitions_permit(call, schema, USER_READ)) return false;
     error = refuse_name(shared, name);
-    if (error == NULL) error = make_room(call, schema->encoding, &change);
+    if (error == NULL && needs_level_13(schema) &&
+        !cmd_has_level(shared, FEATURE_LEVEL_13))
+        error = CMD_LEVEL_ERROR;
+    if (error == NULL) error = make_room(call, schema->encoding, change);
     if (error == NULL) {
         buf_must_add(&value, is_temporary ? "\1" : "\0", 1);
         buf_must_add(&value, schema->encoding.data, schema->encoding.size);
-        catalog_put(shared->catalog, &change, CATALOG_INDEXES, name,
-                    buf_bytes(&value), call->wall_ms);
-        if (!catalog_has_room(shared->catalog, buf_bytes(&change)))
+        catalog_put(shared->catalog, change, CATALOG_INDEXES, name,
+                    buf_bytes(&value), call->env->wall_ms);
+        if (!catalog_has_room(shared->catalog, buf_bytes(change)))
             error = "ERR indexes, users and functions are limited to 16 MiB "
                     "and 8192 names in all";
     }
-    if (error != NULL) {
-        reply_error(call->reply, error);
-    } else {
-        reply_ok(call->reply);
-        publish(call, &change);
-    }
+    if (error != NULL) reply_error(call->reply, error);
     buf_deinit(&value);
-    buf_deinit(&change);
+    return error == NULL;
 }
 
 bool

@@ -17,7 +17,7 @@
 
 enum {
     DEFINITIONS_NAMES_MAX = 1024,
-    DEFINITIONS_SCHEMAS_MAX = 256,
+    DEFINITIONS_LEVEL_12_SCHEMAS_MAX = 256, /* later, each name may have one */
     DEFINITIONS_NAME_BYTES_MAX = 1024,
 };
 
@@ -45,9 +45,11 @@ void definitions_release(struct catalog_record **records, size_t count);
 /* Append the arguments of its FT.CREATE, each as bytes of bus/wire.h. */
 void definitions_describe(const struct catalog_record *record, struct buf *out);
 /* The rest of FT.CREATE, after its schema is parsed: check the user, the name
- * and the limits, and reply once every reachable node knows. */
-void definitions_create(struct cmd_call *call, struct bytes name,
-                        const struct schema *schema, bool is_temporary);
+ * and the limits. Append the change, or reply with an error and return false.
+ */
+bool definitions_create(struct cmd_call *call, struct bytes name,
+                        const struct schema *schema, bool is_temporary,
+                        struct buf *change);
 /* Return true if the client's user has USER_READ or USER_WRITE for all of the
  * schema's prefixes. Otherwise reply with NOPERM. */
 bool definitions_permit(struct cmd_call *call, const struct schema *schema,

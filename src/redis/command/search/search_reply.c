@@ -5,12 +5,18 @@
 
 /* ---- FT.SEARCH ---- */
 
+static int64_t
+parts_of_result(const struct query *query)
+{
+    return 1 + query->with_scores + query->has_content;
+}
+
 void
 search_reply_begin(struct reply *reply, const struct query *query,
                    uint64_t total, uint64_t count)
 {
     if (reply->proto == 2) {
-        reply_array(reply, 1 + (int64_t)count * (query->has_content ? 2 : 1));
+        reply_array(reply, 1 + (int64_t)count * parts_of_result(query));
         reply_int(reply, (int64_t)total);
         return;
     }
@@ -49,18 +55,38 @@ write_content(struct reply *reply, struct bytes content)
         reply_bulk(reply, part);
 }
 
+static void
+write_score(struct reply *reply, struct bytes *content)
+{
+    double score = 0;
+
+    if (content->size >= sizeof(score)) {
+        uint64_t bits = bytes_little(content->data, sizeof(bits));
+
+        memcpy(&score, &bits, sizeof(score));
+        *content = bytes_of(content->data + sizeof(score),
+                            content->size - sizeof(score));
+    }
+    reply_double(reply, score);
+}
+
 void
 search_reply_result(struct reply *reply, const struct query *query,
                     struct bytes key, struct bytes content)
 {
     if (reply->proto == 2) {
         reply_bulk(reply, key);
+        if (query->with_scores) write_score(reply, &content);
         if (query->has_content) write_content(reply, content);
         return;
     }
-    reply_map(reply, query->has_content ? 3 : 2);
+    reply_map(reply, parts_of_result(query) + 1);
     reply_status(reply, "id");
     reply_bulk(reply, key);
+    if (query->with_scores) {
+        reply_status(reply, "score");
+        write_score(reply, &content);
+    }
     if (query->has_content) {
         reply_status(reply, "extra_attributes");
         write_content(reply, content);

@@ -1,6 +1,7 @@
 /*
- * search_table.c - the commands that scan an index. A scan pauses, which a
- * handler cannot do, so coord/search runs them even on a single node.
+ * search_table.c - the commands of search. They pause for a scan or for other
+ * nodes, which a handler cannot do, so coord/search runs them even on a single
+ * node.
  */
 #include "redis/command/families.h"
 
@@ -16,6 +17,34 @@ leave_to_coordinator(struct cmd_call *call)
 
 /* clang-format off */
 const struct cmd_spec cmd_search_table[] = {
+    {.name = "ft.create",
+     .group = "search",
+     .args_min = 2,
+     .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_NO_MULTI,
+     .is_search = true,
+     .route = CMD_ROUTE_SEARCH,
+     .run = leave_to_coordinator,
+     .acl = "slow search",
+     .since = "1.0.0",
+     .complexity = "O(N) for N indexes. The keys are read in the background.",
+     .summary = "Defines an index on every node.",
+     .syntax =
+         "name [ON <HASH | JSON>] [PREFIX count <prefix [prefix ...]>] "
+         "[STOPWORDS count [word [word ...]]] SCHEMA <field [field ...]>"},
+    {.name = "ft._list",
+     .group = "search",
+     .args_min = 1,
+     .args_max = 1,
+     .flags = CMD_NOSCRIPT | CMD_NO_MULTI,
+     .is_search = true,
+     .route = CMD_ROUTE_SEARCH,
+     .run = leave_to_coordinator,
+     .acl = "admin slow search",
+     .since = "1.0.0",
+     .complexity = "O(N) for N indexes",
+     .summary = "Lists the names of all indexes.",
+     .syntax = ""},
     {.name = "ft.search", .group = "search", .is_search = true,
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_NOSCRIPT | CMD_NO_MULTI,
@@ -23,7 +52,8 @@ const struct cmd_spec cmd_search_table[] = {
      .run = leave_to_coordinator, .acl = "read search",
      .since = "1.0.0", .complexity = "O(N), N documents in the index",
      .summary = "Finds the documents of an index that match a query.",
-     .syntax = "name query [NOCONTENT] [VERBATIM] "
+     .syntax = "name query [NOCONTENT] [VERBATIM] [WITHSCORES] "
+               "[SCORER scorer] [FILTER field min max] "
                "[RETURN count <field [field ...]>] [SORTBY field [ASC | DESC]] "
                "[LIMIT offset count] "
                "[PARAMS count <name value [name value ...]>] "

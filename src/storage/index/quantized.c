@@ -19,13 +19,13 @@
 #include <arm_neon.h>
 #endif
 
-enum { GROUP = QUANTIZED_GROUP, UNIT = INT8_MAX * UINT8_MAX, LANES = 8 };
+enum { GROUP = QUANTIZED_GROUP, UNIT = QUANTIZED_UNIT, LANES = 8 };
 
 /* Far above the relative rounding errors here and in distance_exact(). */
 #define SLACK 1e-9
 
-static uint32_t
-groups_of(const struct schema_field *field)
+uint32_t
+quantized_groups(const struct schema_field *field)
 {
     return (field->dimensions + GROUP - 1) / GROUP;
 }
@@ -33,7 +33,7 @@ groups_of(const struct schema_field *field)
 size_t
 quantized_bytes(const struct schema_field *field)
 {
-    size_t bytes = (size_t)groups_of(field) * (GROUP + 1);
+    size_t bytes = (size_t)quantized_groups(field) * (GROUP + 1);
 
     return sizeof(struct quantized_head) + (bytes + 7) / 8 * 8;
 }
@@ -71,7 +71,7 @@ is_zero(const struct schema_field *field, const char *vector)
 {
     double values[GROUP];
 
-    for (uint32_t group = 0; group < groups_of(field); group++) {
+    for (uint32_t group = 0; group < quantized_groups(field); group++) {
         decode_group(field, vector, group, values);
         for (size_t i = 0; i < GROUP; i++)
             if (values[i] != 0) return false;
@@ -87,7 +87,7 @@ measure(const struct schema_field *field, const char *vector,
 {
     double values[GROUP], square = 0;
 
-    for (uint32_t group = 0; group < groups_of(field); group++) {
+    for (uint32_t group = 0; group < quantized_groups(field); group++) {
         decode_group(field, vector, group, values);
         square += sum_squares(values);
     }
@@ -140,7 +140,7 @@ void
 quantized_encode(const struct schema_field *field, const char *vector,
                  uint64_t source, char *code)
 {
-    const uint32_t groups = groups_of(field);
+    const uint32_t groups = quantized_groups(field);
     int8_t *bytes = (int8_t *)code + sizeof(struct quantized_head);
     uint8_t *scales = (uint8_t *)bytes + (size_t)groups * GROUP;
     struct quantized_head head;
@@ -176,7 +176,7 @@ quantized_source(const char *code)
 struct quantized_target *
 quantized_target_new(const struct schema_field *field, const char *vector)
 {
-    const uint32_t groups = groups_of(field);
+    const uint32_t groups = quantized_groups(field);
     size_t bytes = (size_t)groups * GROUP * sizeof(int16_t);
     struct quantized_target *target = mem_try(sizeof(*target) + bytes);
     double values[GROUP], error = 0;
@@ -210,6 +210,23 @@ static inline const uint8_t *
 scales_in(const char *code, size_t groups)
 {
     return (const uint8_t *)bytes_in(code) + groups * GROUP;
+}
+
+struct quantized_head
+quantized_decode(const char *code, uint32_t groups, int32_t *out)
+{
+    const uint8_t *scales = scales_in(code, groups);
+    const int8_t *bytes = bytes_in(code);
+    struct quantized_head head;
+
+    for (size_t group = 0; group < groups; group++) {
+        int32_t scale = scales[group];
+
+        for (size_t i = 0; i < GROUP; i++)
+            *out++ = *bytes++ * scale;
+    }
+    memcpy(&head, code, sizeof(head));
+    return head;
 }
 
 int32_t
@@ -342,24 +359,30 @@ bound_cosine(const struct quantized_head *one,
 }
 
 struct distance_bounds
-quantized_bounds(const struct quantized_target *target, const char *code,
-                 const char *next)
+quantized_distances(const struct quantized_target *target, double norm,
+                    struct distance_bounds cosine)
 {
-    const struct quantized_head *other = &target->head;
-    struct distance_bounds cosine;
-    struct quantized_head head;
-    double product, squares;
+    double other = target->head.norm, squares = norm * norm + other * other;
+    double product = target->metric == SCHEMA_COSINE ? 1 : norm * other;
 
-    memcpy(&head, code, sizeof(head));
-    if (head.error > 1 || other->error > 1)
-        return (struct distance_bounds){-HUGE_VAL, HUGE_VAL};
-    cosine = bound_cosine(&head, other, quantized_dot(target, code, next));
-    product = target->metric == SCHEMA_COSINE ? 1 : head.norm * other->norm;
     if (target->metric != SCHEMA_L2)
         return (struct distance_bounds){1 - product * cosine.high,
                                         1 - product * cosine.low};
-    squares = head.norm * head.norm + other->norm * other->norm;
     return (struct distance_bounds){
         squares * (1 - SLACK) - 2 * product * cosine.high,
         squares * (1 + SLACK) - 2 * product * cosine.low};
+}
+
+struct distance_bounds
+quantized_bounds(const struct quantized_target *target, const char *code,
+                 const char *next)
+{
+    struct quantized_head head;
+
+    memcpy(&head, code, sizeof(head));
+    if (head.error > 1 || target->head.error > 1)
+        return (struct distance_bounds){-HUGE_VAL, HUGE_VAL};
+    return quantized_distances(
+        target, head.norm,
+        bound_cosine(&head, &target->head, quantized_dot(target, code, next)));
 }

@@ -8,6 +8,8 @@
 #include "storage/query/match.h"
 #include "storage/store/state.h"
 
+#include <math.h>
+
 enum { SORT_COST = 200 };
 
 struct ranked_copy {
@@ -45,6 +47,21 @@ ranking_of_distance(const struct query *query, double distance)
 
     return rank_of_sort(match_sort_number(bytes, distance),
                         query->is_descending && !query->has_knn);
+}
+
+/* This undoes match_sort_number(). A missing vector's rank gives NaN. */
+double
+ranking_farthest(const struct ranking *ranking)
+{
+    const uint64_t sign = UINT64_C(1) << 63;
+    double distance;
+    uint64_t bits;
+
+    if (!ranking_is_full(ranking) || ranking->count == 0) return HUGE_VAL;
+    bits = ranking->items[0].rank;
+    bits = bits & sign ? bits ^ sign : ~bits;
+    memcpy(&distance, &bits, sizeof(distance));
+    return distance;
 }
 
 uint64_t

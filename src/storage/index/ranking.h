@@ -36,6 +36,9 @@ uint64_t ranking_of(const struct query *query,
 /* NaN stands for a missing vector. */
 uint64_t ranking_of_distance(const struct query *query, double distance);
 
+/* In an order by ascending distance, return the greatest that could enter. */
+double ranking_farthest(const struct ranking *ranking);
+
 static inline bool
 ranking_is_full(const struct ranking *ranking)
 {

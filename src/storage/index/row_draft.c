@@ -94,6 +94,30 @@ draft_codes(const struct row_table *table, struct row *row, uint32_t i,
     return cost;
 }
 
+/* A row works without its coarse code, so a lack of memory is no failure. */
+static struct coarse_code *
+draft_coarse(const struct row_table *table, struct row *row, struct bytes fine,
+             uint64_t *cost)
+{
+    const struct schema_field *field =
+        &table->schema->fields[table->coarse_field];
+    struct row_block *block = row_block_of(row);
+    const struct coarse_code *old =
+        row->text != NULL ? row_coarse_codes(table, block)[row->at] : NULL;
+    struct coarse_code *copy;
+
+    if (fine.size != quantized_bytes(field) ||
+        (old == NULL && !row_table_has_room(table, 2 * fine.size)))
+        return NULL;
+    if (old == NULL || !bytes_equal(fine, row_codes(table, block, row->at,
+                                                    table->coarse_field))) {
+        *cost += (uint64_t)field->dimensions * 2;
+        return coarse_code_new(table->centre, fine.data);
+    }
+    copy = mem_try(coarse_bytes(field));
+    return copy != NULL ? memcpy(copy, old, coarse_bytes(field)) : NULL;
+}
+
 /* Set a field's cell. The codes of vectors go to *end, which advances. */
 static void
 draft_cell(struct row_draft *draft, const struct schema_field *field,
@@ -174,6 +198,12 @@ row_draft_make(struct row_drafter *drafter, const struct row_table *table,
         if (schema->fields[i].type == SCHEMA_VECTOR)
             *cost += draft_codes(table, row, i, values[i],
                                  text + draft->cells[i].codes.offset);
+    }
+    if (table->centre != NULL) {
+        struct row_span fine = draft->cells[table->coarse_field].codes;
+
+        draft->coarse = draft_coarse(
+            table, row, bytes_of(text + fine.offset, fine.size), cost);
     }
     memcpy(draft->is_left_out, drafter->document.is_left_out,
            sizeof(draft->is_left_out));

@@ -1,7 +1,7 @@
 /*
  * The bounds of a code contain the exact distance, and are worth having.
  */
-#include "storage/index/quantized.h"
+#include "storage/index/coarse.h"
 
 #include "base/memory.h"
 #include "base/rng.h"
@@ -121,4 +121,51 @@ CASE(quantized, bounds_are_tight_for_embeddings)
         query[i] = row[i] + query[i] / 10;
     bounds = check_pair(&field, row, query);
     cr_assert(bounds.high - bounds.low < 0.001);
+}
+
+/* Half of the targets have their row's direction, where the bound is tightest.
+ */
+CASE(coarse, its_bound_is_certain_and_rules_out_unrelated_vectors)
+{
+    enum { COUNT = 520, ROWS = 1000 };
+    struct schema_field field = {.type = SCHEMA_VECTOR, .dimensions = COUNT};
+    struct rng rng = {1};
+
+    for (int metric = 0; coarse_suits(&field) && metric < 3; metric++) {
+        struct coarse_centre *centre = coarse_centre_new(&field);
+        char *fine = mem_must(quantized_bytes(&field));
+        float row[COUNT], other[COUNT];
+        uint32_t ruled_out = 0;
+
+        field.metric = (enum schema_metric)metric;
+        for (uint32_t n = 0; n < ROWS; n++) {
+            struct quantized_target *exact;
+            struct coarse_target *target;
+            struct coarse_code *code;
+
+            for (size_t i = 0; i < COUNT; i++) {
+                row[i] = (float)rng_below(&rng, 1000) - 400;
+                if (n % 5 == 0 && i == n % COUNT) row[i] *= 1000;
+                other[i] =
+                    n % 2 ? 3 * row[i] : (float)rng_below(&rng, 1000) - 400;
+            }
+            quantized_encode(&field, (const char *)row, 0, fine);
+            code = coarse_code_new(centre, fine);
+            exact = quantized_target_new(&field, (const char *)other);
+            target = coarse_target_new(centre, exact);
+            if (code != NULL) {
+                double least = coarse_least_distance(target, code, code);
+
+                cr_assert(least <= distance_exact(&field, (const char *)row,
+                                                  (const char *)other));
+                ruled_out += least > 0.4;
+            }
+            mem_free(code);
+            mem_free(target);
+            mem_free(exact);
+        }
+        cr_assert(metric != SCHEMA_COSINE || ruled_out > ROWS / 4);
+        mem_free(fine);
+        mem_free(centre);
+    }
 }

@@ -989,3 +989,98 @@ CASE(scan, finds_a_word_in_a_text_that_is_too_long_to_list)
     buf_deinit(&text);
     world_end(&world);
 }
+
+enum { WIDE = 300, WIDE_KEYS = 2000 };
+
+/* Clusters around a common direction, of any length. A few have none. */
+static void
+wide_vector(struct rng *rng, float out[WIDE])
+{
+    struct rng common = {7}, cluster = {100 + rng_below(rng, 30)};
+    float length = (float)rng_below(rng, 40) / 20;
+    float spread = (float)rng_below(rng, 3) / 4;
+
+    for (size_t i = 0; i < WIDE; i++)
+        out[i] = length * ((float)rng_below(&common, 100) - 50 +
+                           (float)rng_below(&cluster, 200) - 100 +
+                           spread * ((float)rng_below(rng, 200) - 100));
+}
+
+static void
+put_wide_vector(struct world *world, uint32_t number)
+{
+    char name[NAME_BYTES];
+    struct store_key key = numbered_key(world->store, number, name);
+    struct collection_edit edit;
+    float vector[WIDE];
+
+    wide_vector(&world->rng, vector);
+    put_field(edit_begin(&edit, world->store, &key, TYPE_HASH, WALL),
+              chance(world, 9) ? "other" : "v",
+              bytes_of(vector, sizeof(vector)), 0);
+    edit_commit(&edit, world->store);
+}
+
+static void
+check_wide_search(struct world *world, bool is_range)
+{
+    struct scan_request request = {
+        .store = world->store, .wanted = 5, .reads_results = true};
+    struct answer answer;
+    float vector[WIDE];
+    struct scan *scan;
+    char text[100];
+
+    wide_vector(&world->rng, vector);
+    request.query = query_of(world->store, world->schemas[0],
+                             "*=>[KNN 5 @v $q]", "NOCONTENT", vector, WIDE);
+    answer = walk(world, &request);
+    if (is_range) {
+        (void)snprintf(text, sizeof(text), "@v:[VECTOR_RANGE %.17g $q]",
+                       fmax(answer.rows[20].result.distance, 0));
+        answer_free(&answer);
+        query_free(request.query);
+        request.query = query_of(world->store, world->schemas[0], text,
+                                 "NOCONTENT", vector, WIDE);
+        answer = walk(world, &request);
+    }
+    scan = scan_all(&request);
+    check_results(world, &request, scan, &answer, &answer);
+    scan_free(scan);
+    answer_free(&answer);
+    query_free(request.query);
+}
+
+/* Only such vectors have coarse codes. Deletions make the rows move. */
+CASE(scan, equals_a_plain_walk_for_wide_vectors)
+{
+    static const char *const metrics[] = {"COSINE", "L2", "IP"};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(metrics); i++) {
+        struct world world;
+        char text[128];
+
+        world_begin(&world, (struct setup){.slots = 8, .keys = WIDE_KEYS}, i);
+        (void)snprintf(text, sizeof(text),
+                       "PREFIX 1 d: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM %d "
+                       "DISTANCE_METRIC %s",
+                       WIDE, metrics[i]);
+        schema_free(world.schemas[0]);
+        world.schemas[0] = schema_of(text);
+        define(&world, 1);
+        for (uint32_t round = 0; round < 3; round++) {
+            for (uint32_t n = 0; n < WIDE_KEYS; n++) {
+                char name[NAME_BYTES];
+                struct store_key key = numbered_key(world.store, n, name);
+
+                if (round < 2) put_wide_vector(&world, n);
+                if (round == 2 && chance(&world, 2))
+                    (void)store_delete(world.store, &key, WALL);
+            }
+            settle(&world);
+            for (uint32_t n = 0; n < 6; n++)
+                check_wide_search(&world, n % 2);
+        }
+        world_end(&world);
+    }
+}

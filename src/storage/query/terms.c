@@ -243,18 +243,50 @@ terms_deinit(struct terms *terms)
 
 /* ---- looking up ---- */
 
+/* Hashes are spread evenly, here from `least` up. */
+static uint32_t
+likely_place(uint32_t count, uint64_t least, uint64_t hash)
+{
+    return (uint32_t)(((hash - least) >> 32) * count / ((~least >> 32) + 1));
+}
+
+/* Searching outwards from the likely place reads far fewer cache lines than
+ * halving the list would. */
 static void
 skip_below(struct term_list *list, uint64_t hash)
 {
-    for (uint32_t span = list->count; span > 0;) {
-        uint32_t half = span / 2;
+    const uint64_t *entries = list->entries;
+    uint32_t low, high, step = 1;
 
-        if (list->entries[half] < hash) {
-            terms_skip(list, half + 1);
-            span -= half + 1;
-        } else {
-            span = half;
-        }
+    if (list->count == 0 || entries[0] >= hash) return;
+    low = high = likely_place(list->count, entries[0], hash);
+    for (; entries[low] >= hash; step *= 2) {
+        high = low;
+        low -= (uint32_t)min_u64(step, low);
+    }
+    for (; high < list->count && entries[high] < hash; step *= 2) {
+        low = high;
+        high = (uint32_t)min_u64((uint64_t)high + step, list->count);
+    }
+    while (high - low > 1) {
+        uint32_t middle = low + (high - low) / 2;
+
+        *(entries[middle] < hash ? &low : &high) = middle;
+    }
+    terms_skip(list, high);
+}
+
+void
+terms_prefetch(struct term_list list, struct term_list wanted)
+{
+    enum { WANTED_MAX = 4, NEAR = 4 };
+
+    PREFETCH(list.entries);
+    for (uint32_t i = 0; i < wanted.count && i < WANTED_MAX; i++) {
+        uint32_t at = likely_place(list.count, 0, wanted.entries[i]);
+
+        PREFETCH(list.entries + at - min_u64(at, NEAR));
+        PREFETCH(list.entries + min_u64(at + NEAR, list.count));
     }
 }
 

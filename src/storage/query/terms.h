@@ -58,6 +58,8 @@ uint64_t terms_hash(const struct hash_key *key, uint32_t kind,
                     struct bytes text);
 /* Return the entries with this hash. */
 struct term_list terms_find(struct term_list list, uint64_t hash);
+/* Start loading where the list would have the first few wanted terms. */
+void terms_prefetch(struct term_list list, struct term_list wanted);
 /* Skip entries until both lists begin with the same hash. Return false if one
  * of them ends. The time follows the shorter list. */
 bool terms_align(struct term_list *one, struct term_list *other);

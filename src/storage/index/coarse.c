@@ -128,24 +128,22 @@ round_levels(const int32_t *rest, uint32_t width, int32_t step, uint8_t *levels,
     return along;
 }
 
-struct coarse_code *
-coarse_code_new(struct coarse_centre *centre, const char *fine)
+bool
+coarse_encode(struct coarse_centre *centre, const char *fine,
+              struct coarse_code *code)
 {
     const uint32_t count = PARTS * centre->width;
     int32_t rest[DIMENSIONS_MAX];
     struct quantized_head head = quantized_decode(fine, centre->groups, rest);
     int64_t square = 0, base = 0, along, own;
-    struct coarse_code *code;
 
-    if (head.norm == 0) return NULL;
+    if (head.norm == 0) return false;
     for (uint32_t i = centre->groups * QUANTIZED_GROUP; i < count; i++)
         rest[i] = 0;
     if (centre->count < SAMPLE) {
         add_to_centre(centre, rest);
-        return NULL;
+        return false;
     }
-    code = mem_try(sizeof(*code) + centre->width);
-    if (code == NULL) return NULL;
     for (uint32_t i = 0; i < count; i++) {
         rest[i] -= centre->values[i];
         square += (int64_t)rest[i] * rest[i];
@@ -163,7 +161,7 @@ coarse_code_new(struct coarse_centre *centre, const char *fine)
     code->length = (float)(sqrt((double)square) / UNIT);
     /* The target's fine error is below 1, so this covers their product too. */
     code->base = (float)((double)base / UNIT / UNIT + 2 * (double)head.error);
-    return code;
+    return true;
 }
 
 struct coarse_target *

@@ -18,13 +18,12 @@ struct coarse_target;
 bool coarse_suits(const struct schema_field *field);
 size_t coarse_bytes(const struct schema_field *field);
 
-/* All that these return is released with mem_free(), and NULL without memory.
- */
+/* A centre or target is released with mem_free(), and NULL without memory. */
 struct coarse_centre *coarse_centre_new(const struct schema_field *field);
-/* Make a code from a fine one. Return NULL too if the vector has no direction,
- * or if the centre still needed it. One thread at a time may call this. */
-struct coarse_code *coarse_code_new(struct coarse_centre *centre,
-                                    const char *fine);
+/* Make a code from a fine one. Return false if the vector has no direction, or
+ * if the centre still needed it. One thread at a time may call this. */
+bool coarse_encode(struct coarse_centre *centre, const char *fine,
+                   struct coarse_code *code);
 /* Return NULL too if the target has no direction, or there are no codes yet. */
 struct coarse_target *coarse_target_new(const struct coarse_centre *centre,
                                         const struct quantized_target *fine);

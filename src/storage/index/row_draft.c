@@ -94,28 +94,41 @@ draft_codes(const struct row_table *table, struct row *row, uint32_t i,
     return cost;
 }
 
-/* A row works without its coarse code, so a lack of memory is no failure. */
-static struct coarse_code *
-draft_coarse(const struct row_table *table, struct row *row, struct bytes fine,
-             uint64_t *cost)
+/* Make the codes of the one vector in the pooled field. Return false without
+ * memory. */
+static bool
+draft_entry(struct row_drafter *drafter, const struct row_table *table,
+            struct row *row, uint64_t *cost)
 {
-    const struct schema_field *field =
-        &table->schema->fields[table->coarse_field];
-    struct row_block *block = row_block_of(row);
-    const struct coarse_code *old =
-        row->text != NULL ? row_coarse_codes(table, block)[row->at] : NULL;
-    struct coarse_code *copy;
+    const struct code_pool *pool = &table->pool;
+    struct bytes value = drafter->document.values[table->pooled_field];
+    struct row_draft *draft = &drafter->draft;
+    struct code_entry old = {0};
+    char *fine;
 
-    if (fine.size != quantized_bytes(field) ||
-        (old == NULL && !row_table_has_room(table, 2 * fine.size)))
-        return NULL;
-    if (old == NULL || !bytes_equal(fine, row_codes(table, block, row->at,
-                                                    table->coarse_field))) {
-        *cost += (uint64_t)field->dimensions * 2;
-        return coarse_code_new(table->centre, fine.data);
+    if (buf_reserve(&drafter->codes, pool->fine_bytes + pool->coarse_bytes) !=
+        0)
+        return false;
+    draft->fine = fine = drafter->codes.data;
+    *cost += draft_codes(table, row, table->pooled_field, value, fine);
+    if (row->text != NULL) old = row_entries(table, row_block_of(row))[row->at];
+    if (old.has_coarse &&
+        quantized_source(code_pool_fine(pool, old)) == quantized_source(fine)) {
+        draft->coarse = code_pool_coarse(pool, old);
+    } else if (table->centre != NULL) {
+        *cost += 2 * pool->fine_bytes;
+        if (coarse_encode(table->centre, fine,
+                          (void *)(fine + pool->fine_bytes)))
+            draft->coarse = fine + pool->fine_bytes;
     }
-    copy = mem_try(coarse_bytes(field));
-    return copy != NULL ? memcpy(copy, old, coarse_bytes(field)) : NULL;
+    return true;
+}
+
+static bool
+is_pooled(const struct row_table *table, uint32_t field, struct bytes value)
+{
+    return field == table->pooled_field &&
+           value.size == schema_vector_bytes(&table->schema->fields[field]);
 }
 
 /* Set a field's cell. The codes of vectors go to *end, which advances. */
@@ -167,21 +180,30 @@ row_draft_make(struct row_drafter *drafter, const struct row_table *table,
     const struct bytes *values = drafter->document.values;
     struct row_draft *draft = &drafter->draft;
     size_t start = key.size, size;
-    size_t old_size = row->text != NULL ? mem_room(row->text) : 0;
+    size_t beside = table->row_bytes, old_size = row_table_charge(table, row);
     struct term_list terms;
     uint64_t source = 0;
     char *text;
 
     drafter->words.has_failed = false;
+    draft->fine = draft->coarse = NULL;
     terms = draft_terms(drafter, table, row, &source, cost);
     for (uint32_t i = 0; i < schema->field_count; i++)
         start += copied_value(&schema->fields[i], values[i]).size;
     size = start = row_terms_offset(table, start);
     if (terms.count > 0) size += (1 + (size_t)terms.count) * sizeof(source);
-    for (uint32_t i = 0; i < schema->field_count; i++)
-        draft_cell(draft, &schema->fields[i], i, values[i], &size);
+    for (uint32_t i = 0; i < schema->field_count; i++) {
+        struct bytes value = values[i];
+
+        if (is_pooled(table, i, value)) {
+            beside += code_pool_entry_bytes(&table->pool);
+            value.size = 0;
+        }
+        draft_cell(draft, &schema->fields[i], i, value, &size);
+    }
     if (drafter->words.has_failed || size > UINT32_MAX ||
-        (size > old_size && !row_table_has_room(table, size - old_size)))
+        (size + beside > old_size &&
+         !row_table_has_room(table, size + beside - old_size)))
         return false;
     draft->text = mem_try(size);
     if (draft->text == NULL) return false;
@@ -195,15 +217,12 @@ row_draft_make(struct row_drafter *drafter, const struct row_table *table,
     }
     for (uint32_t i = 0; i < schema->field_count; i++) {
         *cost += FIELD_COST;
-        if (schema->fields[i].type == SCHEMA_VECTOR)
+        if (is_pooled(table, i, values[i])) {
+            if (!draft_entry(drafter, table, row, cost)) return false;
+        } else if (schema->fields[i].type == SCHEMA_VECTOR) {
             *cost += draft_codes(table, row, i, values[i],
                                  text + draft->cells[i].codes.offset);
-    }
-    if (table->centre != NULL) {
-        struct row_span fine = draft->cells[table->coarse_field].codes;
-
-        draft->coarse = draft_coarse(
-            table, row, bytes_of(text + fine.offset, fine.size), cost);
+        }
     }
     memcpy(draft->is_left_out, drafter->document.is_left_out,
            sizeof(draft->is_left_out));
@@ -223,4 +242,5 @@ row_draft_trim(struct row_drafter *drafter, size_t kept_bytes)
     document_deinit(document);
     memset(document, 0, sizeof(*document));
     words_deinit(&drafter->words);
+    buf_deinit(&drafter->codes);
 }

@@ -12,6 +12,7 @@ struct row_drafter {
     struct row_draft draft;
     struct document document;
     struct words words;
+    struct buf codes; /* that the draft has for the pool */
 };
 
 /* Fill the draft from the document, apart from its times and `is_malformed`.

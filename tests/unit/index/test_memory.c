@@ -106,7 +106,7 @@ CASE(memory, a_full_cache_stays_level)
     }
     cr_assert(least > most - most / 16 && least > 2000, "%d to %d keys",
               (int)least, (int)most);
-    cr_assert(stats_of(cache.store).bytes / stats_of(cache.store).rows < 2450);
+    cr_assert(stats_of(cache.store).bytes / stats_of(cache.store).rows < 2250);
     cache_end(&cache);
 }
 
@@ -257,6 +257,8 @@ CASE(memory, a_removal_frees_its_row_at_once_and_blocks_follow)
     cr_assert((uint64_t)cache.store->index_bytes <= bytes / 19);
     follow_all(cache.store);
     cr_assert(allocated_rows(&cache) < 100 + 2 * BLOCK_ROWS_MAX);
+    cr_assert(indexes_of(cache.store)->first->table.pool.spare <
+              2 * CODE_PAGE_ENTRIES_MAX);
     cr_assert(count_matches(&cache) == 100);
     store_flush(cache.store, 0, false, WALL);
     follow_all(cache.store);

@@ -134,6 +134,7 @@ CASE(coarse, its_bound_is_certain_and_rules_out_unrelated_vectors)
     for (int metric = 0; coarse_suits(&field) && metric < 3; metric++) {
         struct coarse_centre *centre = coarse_centre_new(&field);
         char *fine = mem_must(quantized_bytes(&field));
+        struct coarse_code *code = mem_must(coarse_bytes(&field));
         float row[COUNT], other[COUNT];
         uint32_t ruled_out = 0;
 
@@ -141,7 +142,7 @@ CASE(coarse, its_bound_is_certain_and_rules_out_unrelated_vectors)
         for (uint32_t n = 0; n < ROWS; n++) {
             struct quantized_target *exact;
             struct coarse_target *target;
-            struct coarse_code *code;
+            bool is_coded;
 
             for (size_t i = 0; i < COUNT; i++) {
                 row[i] = (float)rng_below(&rng, 1000) - 400;
@@ -150,21 +151,21 @@ CASE(coarse, its_bound_is_certain_and_rules_out_unrelated_vectors)
                     n % 2 ? 3 * row[i] : (float)rng_below(&rng, 1000) - 400;
             }
             quantized_encode(&field, (const char *)row, 0, fine);
-            code = coarse_code_new(centre, fine);
+            is_coded = coarse_encode(centre, fine, code);
             exact = quantized_target_new(&field, (const char *)other);
             target = coarse_target_new(centre, exact);
-            if (code != NULL) {
+            if (is_coded) {
                 double least = coarse_least_distance(target, code, code);
 
                 cr_assert(least <= distance_exact(&field, (const char *)row,
                                                   (const char *)other));
                 ruled_out += least > 0.4;
             }
-            mem_free(code);
             mem_free(target);
             mem_free(exact);
         }
         cr_assert(metric != SCHEMA_COSINE || ruled_out > ROWS / 4);
+        mem_free(code);
         mem_free(fine);
         mem_free(centre);
     }

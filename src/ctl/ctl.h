@@ -74,6 +74,7 @@ struct ctl {
     bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
     bool is_source; /* the server of a verb's URL, not a node */
     bool is_following, is_for_valkey, copies_settings, prunes;
+    bool skips_indexes;               /* import, export */
     bool keeps_users, replaces_users; /* restore; the first is the default */
     bool is_relayed;                  /* backup: see relay.h */
     bool is_functions_only;           /* of a relayed backup */

@@ -358,6 +358,7 @@ static const struct row {
     {"--keep-users", FLAG(keeps_users)},
     {"--replace-users", FLAG(replaces_users)},
     {"--settings", FLAG(copies_settings)},
+    {"--skip-indexes", FLAG(skips_indexes)},
     {"--method", OPTION_METHOD, VALUE, 0},
     {"--valkey", FLAG(is_for_valkey)},
     {"--target", OPTION_TARGET, VALUE, 0},

@@ -345,7 +345,8 @@ def test_an_export_is_of_one_moment(start_node, start_redis, kind):
 def test_an_export_needs_a_backups_rights_or_a_scan(start_node, tmp_path):
     node, file = start_node(), tmp_path / "file"
     node.call("SET", "key", 1)
-    node.call("ACL", "SETUSER", "app", "on", ">hidden", "~*", "+@all", "-acl")
+    node.call("ACL", "SETUSER", "app", "on", ">hidden", "~*", "+@all", "-acl",
+              "-info")
     node.call("ACL", "SETUSER", "saver", "on", ">hidden", "%R~*", "+acl|list",
               "+kula.backup", "+kula.status", "+function|list")
     export = "export", file, "-a", "hidden", "--user"
@@ -376,8 +377,9 @@ def test_an_import_with_evictions_fails(start_node, start_redis):
 
 
 def test_an_aof_base_with_later_writes_fails(start_node, tmp_path):
-    node, later = start_node(), tmp_path / "appendonly.aof.1.incr.aof"
-    base = shutil.copy(FILE, tmp_path / "appendonly.aof.1.base.rdb")
+    node, later = start_node(), tmp_path / "[old]/appendonly.aof.1.incr.aof"
+    later.parent.mkdir()
+    base = shutil.copy(FILE, later.with_name("appendonly.aof.1.base.rdb"))
     later.touch()
     report(node, "import", base, "--dry-run")
     later.write_text("*1\r\n$8\r\nFLUSHALL\r\n")
@@ -386,13 +388,42 @@ def test_an_aof_base_with_later_writes_fails(start_node, tmp_path):
 
 
 @pytest.mark.ci
-def test_hidden_libraries_fail_a_copy(start_node, start_redis, tmp_path):
+def test_hidden_libraries_are_saved_or_fail_a_copy(start_node, start_redis,
+                                                   tmp_path):
     node = start_node("--rename-command", "FUNCTION", "OTHER")
-    for code in 0, 1:
-        for words in (("export", tmp_path / "file"), ("backup", tmp_path / "b"),
-                      ("export", start_redis().url)):
-            report(node, *words, code=code)
+    node.call("ACL", "SETUSER", "saver", "on", ">hidden", "%R~*", "+acl|list",
+              "+kula.backup", "+kula.status")
+    for count in 0, 1:
+        for words in ("export", tmp_path / "file"), ("backup", tmp_path / "b"):
+            report(node, *words, "--user", "saver", "-a", "hidden")
+        for file in "file", "b/backup.rdb":
+            copy = start_node()
+            report(copy, "import", tmp_path / file)
+            assert len(copy.call("FUNCTION", "LIST")) == count
+        report(node, "export", start_redis().url, code=count)
         node.call("OTHER", "LOAD", "REPLACE", LIBRARY)
+
+
+@pytest.mark.ci
+def test_unseen_evictions_fail_a_copy(start_node, tmp_path):
+    node, login = start_node(), ("--user", "blind", "-a", "hidden")
+    node.call("ACL", "SETUSER", "blind", "on", ">hidden", "~*", "+@all",
+              "-info")
+    report(node, "backup", tmp_path / "b")
+    for words in ("restore", tmp_path / "b"), ("import", FILE):
+        result = node.ctl(*words, *login)
+        assert result.returncode == 1 and "needs +info" in result.stderr
+
+
+@pytest.mark.ci
+def test_a_scan_of_a_source_without_a_count_fails(start_node, start_redis):
+    node, source = start_node(), start_redis()
+    source.call("ACL", "SETUSER", "default", "-psync", "-sync", "-info", *(
+        f"+info|{section}" for section in
+        ("default", "server", "replication", "memory", "keyspace")))
+    result = node.ctl("import", source.url)
+    assert result.returncode == 1 and "does not tell" in result.stderr
+    report(node, "import", source.url, "--method", "scan")
 
 
 @pytest.mark.ci

@@ -420,3 +420,18 @@ def test_messages_keep_their_order_in_a_mixed_ring(old_ring):
         check_messages(ring.start())
     finalize(ring)
     check_messages(ring)
+
+
+def test_a_backup_has_the_settings_if_any_node_lists_them(old_ring, start_node,
+                                                          tmp_path):
+    ring, backup = old_ring(3), tmp_path / "backup"
+    ring[0].call("KULA.PREFIX", "SET", "account:", "MODE", "strict")
+    assert "has release 1.0" in ring[0].ctl("backup", backup).stderr
+    ring[2].stop()
+    ring[2].server = SERVER
+    ring.start()
+    result = ring[0].ctl("backup", backup)
+    assert result.returncode == 0 and "release" not in result.stderr
+    target = start_node()
+    assert target.ctl("restore", backup).returncode == 0
+    assert "strict" in target.call("KULA.PREFIX", "GET", "account:")

@@ -242,6 +242,15 @@ def test_a_backup_has_the_indexes(start_node, tmp_path):
         result = node.ctl("export", tmp_path / "e.rdb", "--method", method)
         assert result.returncode == 1
         assert "search indexes are left out" in result.stderr
+        assert "--skip-indexes" in result.stderr
+        result = node.ctl("export", tmp_path / "e.rdb", "--method", method,
+                          "--skip-indexes")
+        assert (result.returncode, result.stderr) == (0, "")
+    for source in tmp_path / "b/backup.rdb", f"{node.host}:{node.port}":
+        other.call("FLUSHALL")
+        result = other.ctl("import", source, "--skip-indexes")
+        assert result.returncode == 0 and "index" not in result.stderr
+        assert other.call("EXISTS", "d:1") and names(other) == []
 
 
 def test_indexes_of_an_rdb_file_are_reported(start_node, make_node):

@@ -390,9 +390,16 @@ write_lines(struct backup_job *job, struct cut_node *node,
     return is_ok;
 }
 
+/* During an upgrade, only some nodes can list the settings. */
 static bool
 write_rules_and_indexes(struct backup_job *job, struct cut_node *node)
 {
+    for (uint32_t i = 0; i < job->cut.members.count && !node->has_settings;
+         i++) {
+        struct cut_node *other = &job->cut.nodes[i];
+
+        if (cut_is_open(other) && other->has_settings) node = other;
+    }
     if (!node->has_settings)
         meter_note("%s has release 1.0, whose backups lack the prefixes' "
                    "consistency options and the ring's settings",

@@ -194,9 +194,8 @@ create_indexes(struct restore *restore)
 
 /* ---- The verb ---- */
 
-/* `evictions` may be NULL. */
 static bool
-load_keys(struct import *import, const char *path, int64_t *evictions)
+load_keys(struct import *import, const char *path)
 {
     int64_t before = import_count_evictions(import);
     uint64_t skipped;
@@ -204,7 +203,7 @@ load_keys(struct import *import, const char *path, int64_t *evictions)
     if (!import_read_backup(import, path, loader_add, &import->loader) ||
         !loader_flush(&import->loader))
         return false;
-    if (evictions != NULL) *evictions = import_count_evictions(import) - before;
+    import_note_evictions(import, before);
     skipped = import->skipped.total + import->loader.other_problems;
     return skipped == 0 ||
            failure_set(&import->failure, CTL_NEGATIVE,
@@ -221,14 +220,17 @@ add_lack(struct buf *text, uint64_t count, const char *what)
 }
 
 static bool
-check_complete(struct restore *restore, int64_t evictions)
+check_complete(struct restore *restore)
 {
     struct buf text = {0};
 
     add_lack(&text, restore->lost_rules, "rules and settings");
     add_lack(&text, restore->lost_indexes, "search indexes");
     add_lack(&text, restore->lost_users, "users");
-    if (evictions > 0)
+    if (restore->import.are_evictions_unknown)
+        buf_must_printf(&text, "%s the nodes may have evicted keys",
+                        text.used > 0 ? ", and" : "");
+    if (restore->import.evictions > 0)
         buf_must_printf(
             &text,
             "%s the nodes evicted keys; raise maxmemory to keep all "
@@ -246,7 +248,6 @@ static bool
 load_backup(struct restore *restore, const char *path)
 {
     struct import *import = &restore->import;
-    int64_t evictions;
 
     /* The file first, so that nobody empties a ring for a bad one. */
     if (!check_backup(restore, path) || !import_open_ring(import)) return false;
@@ -258,14 +259,14 @@ load_backup(struct restore *restore, const char *path)
     if (!restore_rules(&import->ring, buf_bytes(&restore->rules),
                        &restore->lost_rules))
         return false;
-    if (!load_keys(import, path, &evictions) || !create_indexes(restore) ||
+    if (!load_keys(import, path) || !create_indexes(restore) ||
         !set_users(restore)) {
         meter_note(
             "the ring now has a part of the backup; run FLUSHALL before you "
             "try again");
         return false;
     }
-    return check_complete(restore, evictions);
+    return check_complete(restore);
 }
 
 static void
@@ -318,7 +319,7 @@ restore_run(struct ctl *ctl)
                     S_ISREG(status.st_mode) ? "" : "/" BACKUP_FILE, '\0');
     meter_init(&import->meter);
     is_ok = ctl->is_dry_run ? check_backup(&restore, path.data) &&
-                                  load_keys(import, path.data, NULL)
+                                  load_keys(import, path.data)
                             : load_backup(&restore, path.data);
     meter_clear();
     if (is_ok) report(&restore);

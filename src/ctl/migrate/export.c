@@ -328,7 +328,8 @@ write_cut_item(void *context, const struct rdb_item *item)
 {
     struct export *export = context;
 
-    export->lacks_indexes |= rdb_item_has_indexes(item);
+    if (rdb_item_has_indexes(item) && !export->ctl->skips_indexes)
+        export->lacks_indexes = true;
     return item->kind == RDB_AUX || write_item(export, item);
 }
 
@@ -338,7 +339,8 @@ write_all_keys(struct export *export)
     char path[PATH_MAX];
 
     if (export->ctl->method == METHOD_SCAN) {
-        export->lacks_indexes = index_copy_may_exist(&export->ring);
+        export->lacks_indexes =
+            !export->ctl->skips_indexes && index_copy_may_exist(&export->ring);
         return fetch_scan(&export->ring, write_keys, export);
     }
     (void)snprintf(path, sizeof(path), "%s", export->path);
@@ -382,8 +384,16 @@ write_preamble(struct export *export)
         pipeline_try(&export->ring, PIPELINE_ANY_DB,
                      PIPELINE_WORDS(BYTES_LIT("FUNCTION"), BYTES_LIT("LIST"),
                                     BYTES_LIT("WITHCODE")));
+    bool is_hidden = false;
 
     if (value_is_error(libraries, "ERR unknown ")) {
+        freeReplyObject(libraries);
+        libraries = pipeline_try(
+            &export->ring, PIPELINE_ANY_DB,
+            PIPELINE_WORDS(BYTES_LIT("KULA.BACKUP"), BYTES_LIT("LIBRARIES")));
+        is_hidden = value_is_error(libraries, "");
+    }
+    if (is_hidden) {
         export->lacks_libraries = libraries_may_exist(&export->ring);
         if (export->lacks_libraries)
             meter_note(
@@ -429,8 +439,8 @@ report(const struct export *export)
                         final_version(export));
     }
     if (export->lacks_indexes)
-        meter_note("search indexes are left out of the file; a backup, or an "
-                   "export to a server, has them");
+        meter_note("any search indexes are left out of the file; a backup, or "
+                   "an export to a server, has them. " INDEX_COPY_SKIP);
     if (export->version > RDB_VERSION_REDIS_7_0) {
         meter_note(
             "some hash fields have expiry times, so the file needs Kula or %s",

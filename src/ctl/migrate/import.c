@@ -4,6 +4,7 @@
  */
 #include "ctl/migrate/import.h"
 
+#include "base/hash.h"
 #include "ctl/migrate/directives.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
@@ -63,21 +64,29 @@ open_ring(struct import *import)
                                                            : "Import anyway?");
 }
 
+static void
+add_field(const redisReply *info, const char *field, int64_t *total)
+{
+    if (value_info(info, field).size > 0)
+        *total = (*total > 0 ? *total : 0) + value_info_int(info, field);
+}
+
+/* Return the nodes' total, or -1 if none tells. */
 static int64_t
 sum_info(const struct ctl *server, bool is_kula, const char *section,
          const char *field)
 {
     const char *words[] = {"INFO", section};
     struct gather gather = {0};
-    int64_t total = 0;
+    int64_t total = -1;
 
     if (is_kula) (void)gather_run(&gather, server, 2, words);
     for (uint32_t i = 0; i < gather.count; i++)
-        total += value_info_int(gather.nodes[i].answer, field);
-    if (gather.count == 0) {
+        add_field(gather.nodes[i].answer, field, &total);
+    if (total < 0) {
         redisReply *info = peer_try(server, 2, words);
 
-        total = value_info_int(info, field);
+        add_field(info, field, &total);
         freeReplyObject(info);
     }
     gather_deinit(&gather);
@@ -93,11 +102,37 @@ import_count_evictions(const struct import *import)
                     "evicted_keys");
 }
 
-int64_t
-import_count_changes(const struct source *source)
+void
+import_note_evictions(struct import *import, int64_t before)
 {
-    return sum_info(&source->ctl, source->is_kula, "persistence",
-                    "rdb_changes_since_last_save");
+    int64_t now = import_count_evictions(import);
+    redisReply *info = now >= 0
+                           ? NULL
+                           : pipeline_try(&import->ring, PIPELINE_ANY_DB,
+                                          PIPELINE_WORDS(BYTES_LIT("INFO"),
+                                                         BYTES_LIT("stats")));
+
+    import->are_evictions_unknown = value_is_error(info, "");
+    freeReplyObject(info);
+    if (import->are_evictions_unknown)
+        meter_note("cannot tell whether the %s evicted keys; its user needs "
+                   "+info",
+                   import->ring.name);
+    if (before >= 0 && now > before) import->evictions = now - before;
+}
+
+/* A save resets the count, so its time is part of the mark. */
+uint64_t
+import_mark_changes(const struct source *source)
+{
+    int64_t count = sum_info(&source->ctl, source->is_kula, "persistence",
+                             "rdb_changes_since_last_save");
+
+    if (count < 0) return 0;
+    return hash_mix((uint64_t)count + 1,
+                    (uint64_t)sum_info(&source->ctl, source->is_kula,
+                                       "persistence", "rdb_last_save_time")) |
+           1;
 }
 
 bool
@@ -270,8 +305,10 @@ check_aof_base(struct import *import, const char *path)
     if (strstr(path, ".base.rdb") == NULL) return;
     meter_note("warning: the base of an append-only log lacks the "
                "later writes. To get all, " AOF_ADVICE);
-    buf_must_printf(&pattern, "%.*s*.incr.aof%c",
-                    slash != NULL ? (int)(slash + 1 - path) : 0, path, '\0');
+    for (const char *at = path; slash != NULL && at <= slash; at++)
+        buf_must_printf(&pattern, "%s%c", strchr("*?[\\", *at) ? "\\" : "",
+                        *at);
+    buf_must_printf(&pattern, "*.incr.aof%c", '\0');
     (void)glob(pattern.data, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (stat(found.gl_pathv[i], &status) != 0 || status.st_size == 0)
@@ -348,6 +385,8 @@ find_lack(const struct import *import)
     if (import->evictions > 0)
         return "keys were evicted; raise maxmemory and copy again before "
                "clients switch";
+    if (import->are_evictions_unknown)
+        return "look for evictions before clients switch";
     if (import->extra.total > 0)
         return "the target has keys that the ring lacks. If they are stale, "
                "delete them or export with --prune before clients switch";
@@ -493,9 +532,10 @@ copy_server(struct import *import, struct source *source)
         .from = &source->pipeline,
         .to = import->loader.ring,
         .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
-    import->indexes = (struct index_copy){.from = &source->pipeline,
-                                          .to = import->loader.ring,
-                                          .is_from_kula = source->is_kula};
+    import->indexes = (struct index_copy){
+        .from = &source->pipeline,
+        .to = import->ctl->skips_indexes ? NULL : import->loader.ring,
+        .is_from_kula = source->is_kula};
     import->loader.knows_indexes = true;
     if (!carry_over_run(&import->settings) || !index_copy_run(&import->indexes))
         return;
@@ -525,6 +565,7 @@ run_from(struct import *import, struct file *file, struct source *source)
     int64_t evictions;
 
     import->source = source;
+    import->loader.knows_indexes = import->ctl->skips_indexes;
     if (code != CTL_OK)
         return import->failure.code != CTL_OK ? report(import) : code;
     evictions = import_count_evictions(import);
@@ -537,9 +578,7 @@ run_from(struct import *import, struct file *file, struct source *source)
         (void)loader_flush(&import->loader);
     }
     if (import->failure.code == CTL_OK)
-        evictions = import_count_evictions(import) - evictions;
-    if (import->failure.code == CTL_OK && evictions > 0)
-        import->evictions = evictions;
+        import_note_evictions(import, evictions);
     return report(import);
 }
 

@@ -27,7 +27,8 @@ struct import {
     bool owns_ring; /* all its keys come from the source */
     bool uses_scan;
     bool is_inexact; /* the source changed during a scan that does not follow */
-    int64_t evictions; /* at the destination, during the copy */
+    int64_t evictions;          /* at the destination, during the copy */
+    bool are_evictions_unknown; /* it refuses INFO */
     struct key_report skipped;
     struct key_report extra; /* keys that only an export's target has */
     bool is_extra_unknown;   /* the target refused the search */
@@ -50,11 +51,14 @@ struct import {
 int import_run_reversed(const struct ctl *ctl);
 void import_deinit(struct import *import);
 
-/* The nodes' total of evicted keys; 0 in a dry run. */
+/* The nodes' total of evicted keys; 0 in a dry run, and negative if unknown. */
 int64_t import_count_evictions(const struct import *import);
+/* Set the fields about evictions, given the count from before the copy. */
+void import_note_evictions(struct import *import, int64_t before);
 
-/* The source's changes since it was last saved. */
-int64_t import_count_changes(const struct source *source);
+/* Return a number that changes when the source is written or saved, or 0 if
+ * its INFO does not tell. */
+uint64_t import_mark_changes(const struct source *source);
 /* Return true if the cut-over must wait for another quiet second, because the
  * source's link to its primary is down or has just come back. */
 bool import_awaits_link(struct import *import, bool is_down);

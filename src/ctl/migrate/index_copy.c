@@ -9,7 +9,15 @@ enum { UNSEEN = -1 };
 bool
 index_copy_may_exist(struct pipeline *server)
 {
-    return pipeline_may_have(server, "search", "search_number_of_indexes");
+    redisReply *names =
+        pipeline_try(server, 0, PIPELINE_WORDS(BYTES_LIT("FT._LIST")));
+    bool may_exist =
+        value_is_error(names, "")
+            ? pipeline_may_have(server, "search", "search_number_of_indexes")
+            : value_count(names) > 0;
+
+    freeReplyObject(names);
+    return may_exist;
 }
 
 static void
@@ -58,7 +66,8 @@ list_indexes(struct index_copy *copy, struct buf *list)
     if (names != NULL && !is_known && !value_is_error(names, "ERR unknown ") &&
         index_copy_may_exist(copy->from)) {
         if (!copy->is_unlisted)
-            meter_note("skipped the search indexes: %s", names->str);
+            meter_note("skipped the search indexes: %s. " INDEX_COPY_SKIP,
+                       names->str);
         copy->problems++;
     }
     if (value_count(names) > 0 && copy->seen.used == 0 && !copy->is_from_kula)

@@ -10,10 +10,12 @@
 
 #include "ctl/migrate/pipeline.h"
 
+#define INDEX_COPY_SKIP "To copy without them, add --skip-indexes"
+
 /* Zero it and set the first three fields. */
 struct index_copy {
     struct pipeline *from;
-    struct pipeline *to; /* NULL: a dry run, which does nothing */
+    struct pipeline *to; /* NULL: do nothing, as in a dry run */
     bool is_from_kula;
     uint64_t problems; /* indexes that the last call could not copy */
     /* What the source had then: bytes words | u8 enum index_creation. */
@@ -25,7 +27,7 @@ struct index_copy {
  * longer has. The ring's own indexes stay, even under the same name. Return
  * false after setting the failure. */
 bool index_copy_run(struct index_copy *copy);
-/* Return false if INFO shows that the server has no indexes. */
+/* Return false if the server is known to have no indexes. */
 bool index_copy_may_exist(struct pipeline *server);
 void index_copy_deinit(struct index_copy *copy);
 

@@ -1,5 +1,6 @@
 #include "ctl/migrate/loader.h"
 
+#include "ctl/migrate/index_copy.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/wait.h"
 #include "storage/object/limits.h"
@@ -413,7 +414,7 @@ note_lost_indexes(struct loader *loader, const struct rdb_item *item)
     loader->knows_indexes = true;
     loader->other_problems++;
     meter_note("left out the file's search indexes; %s, or create them "
-               "again. " RDB_INDEX_MARKS,
+               "again. " RDB_INDEX_MARKS ". " INDEX_COPY_SKIP,
                item->kind == RDB_AUX ? "use restore"
                                      : "import from the server");
 }

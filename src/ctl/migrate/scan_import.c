@@ -733,7 +733,7 @@ copy_once(struct scan_import *scan)
     struct import *import = scan->import;
     bool must_be_exact =
         import->ctl->method == METHOD_AUTO && !import->ctl->is_dry_run;
-    int64_t changes;
+    uint64_t mark;
 
     if (must_be_exact && import->target != NULL) {
         if (backup_read_keys(import->ctl, spool_directory(), loader_add,
@@ -741,14 +741,16 @@ copy_once(struct scan_import *scan)
             (void)loader_flush(&import->loader);
         return;
     }
-    changes = import_count_changes(scan->source);
-    if (!copy_all(scan) || import_count_changes(scan->source) == changes)
+    mark = import_mark_changes(scan->source);
+    if (!copy_all(scan) ||
+        (mark != 0 && import_mark_changes(scan->source) == mark))
         return;
     import->is_inexact = must_be_exact;
-    meter_note(
-        "the source changed during the scan, so the copy is not from one "
-        "instant; use --follow%s",
-        must_be_exact ? ", or accept that with --method scan" : "");
+    meter_note("the source %s during the scan, so the copy may not be from one "
+               "instant; use --follow%s",
+               mark != 0 ? "changed or was saved"
+                         : "does not tell whether it changed",
+               must_be_exact ? ", or accept that with --method scan" : "");
 }
 
 bool

@@ -15,6 +15,7 @@
 #include "redis/command/prefix.h"
 #include "redis/command/search/definitions.h"
 #include "redis/command/server/save.h"
+#include "redis/script/functions.h"
 #include "storage/log/room.h"
 #include "storage/store/eviction/policy.h"
 #include "storage/store/moving.h"
@@ -532,6 +533,27 @@ run_indexes(struct cmd_call *call, struct backup *backup)
     definitions_release(records, count);
 }
 
+/* For a node whose FUNCTION is renamed or disabled. */
+static void
+run_libraries(struct cmd_call *call, struct backup *backup)
+{
+    size_t count;
+    struct catalog_record **records =
+        catalog_list(node_catalog(node_of(call)), CATALOG_FUNCTIONS, &count);
+
+    (void)backup;
+    reply_array(call->reply, (int64_t)count);
+    for (size_t i = 0; i < count; i++) {
+        struct wire_reader functions;
+
+        reply_map(call->reply, 1);
+        reply_bulk_str(call->reply, "library_code");
+        reply_bulk(call->reply, functions_open(records[i]->value, &functions));
+        catalog_release(records[i]);
+    }
+    mem_free(records);
+}
+
 static void
 run_end(struct cmd_call *call, struct backup *backup)
 {
@@ -553,7 +575,7 @@ static const struct subcommand {
     {"read", 4, run_read},         {"users", 2, run_users},
     {"rules", 2, run_rules},       {"indexes", 2, run_indexes},
     {"settings", 2, run_settings}, {"user", 3, run_user},
-    {"end", 2, run_end},
+    {"end", 2, run_end},           {"libraries", 2, run_libraries},
 };
 
 static bool
@@ -610,11 +632,12 @@ backup_command(struct cmd_call *call)
         return;
     } else if (found->run == run_begin && !claim(call)) {
         reply_error(call->reply, BACKUP_BUSY);
-    } else if (found->run != run_user &&
-               !backup_is_owner(worker, session_of_call(call))) {
+    } else if (found->run == run_user || found->run == run_libraries) {
+        found->run(call, NULL);
+    } else if (!backup_is_owner(worker, session_of_call(call))) {
         reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
     } else {
-        if (found->run != run_user) look_at_links(worker_node(worker));
+        look_at_links(worker_node(worker));
         found->run(call, state_of(worker_node(worker)));
     }
 }

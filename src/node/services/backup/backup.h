@@ -15,6 +15,7 @@
  *     SETTINGS        other prefix options, and consistency settings, likewise
  *     END             remove the snapshot
  *     USER name       `defined`, `deleted` or `absent`; needs no BEGIN
+ *     LIBRARIES       the code of the function libraries; likewise
  *
  * The first five reply with a map. Its `slots` is a bitmap of the slots that
  * the node leads (BEGIN, DRAIN), or that are quiet. `layout` must be equal on

@@ -22,9 +22,10 @@ struct catalog {
     struct catalog_record **records;
     size_t count, room;
     size_t bytes;
-    uint64_t highest; /* version issued or seen */
+    uint64_t highest;             /* version issued or seen */
+    uint64_t of_all, of_majority; /* see catalog_allow_trims() */
+    bool is_crowded; /* it has too many tombstones that cannot be purged */
     _Atomic uint64_t generation;
-    _Atomic bool records_trims;
     _Atomic bool is_compared;
 };
 
@@ -222,24 +223,34 @@ newer_first(const void *a, const void *b)
     return (first < second) - (first > second);
 }
 
-/* Return the newest version that was dropped, or 0. */
+/* Return the newest version that was dropped, or 0. What a peer has purged may
+ * go too, so that the catalogs become equal. */
 static uint64_t
 trim_tombstones(struct catalog *catalog)
 {
+    uint64_t known =
+        max_u64(catalog->of_all, floor_of(catalog, CATALOG_TRIMMED));
     uint64_t *versions, trimmed = 0;
     size_t count = 0, i;
 
-    if (catalog->count <= CATALOG_TOMBSTONES_MAX) return 0;
+    catalog->is_crowded = false;
+    if (catalog->count <= CATALOG_TOMBSTONES_KEPT) return 0;
     versions = mem_must_array(NULL, catalog->count, sizeof(*versions));
     for (i = 0; i < catalog->count; i++) {
         if (is_tombstone(catalog->records[i]))
             versions[count++] = catalog->records[i]->version;
     }
-    if (count > CATALOG_TOMBSTONES_MAX) {
+    if (count > CATALOG_TOMBSTONES_KEPT)
         qsort(versions, count, sizeof(*versions), newer_first);
-        trimmed = versions[CATALOG_TOMBSTONES_MAX];
-        sweep(catalog, trimmed + 1);
+    for (i = CATALOG_TOMBSTONES_KEPT; i < count && trimmed == 0; i++) {
+        if (i == CATALOG_TOMBSTONES_MAX)
+            known = max_u64(known, catalog->of_majority);
+        if (versions[i] <= known)
+            trimmed = versions[i];
+        else
+            catalog->is_crowded = i >= CATALOG_TOMBSTONES_MAX;
     }
+    if (trimmed > 0) sweep(catalog, trimmed + 1);
     mem_free(versions);
     return trimmed;
 }
@@ -332,6 +343,20 @@ drop_missed_deletions(struct catalog *catalog, struct bytes others,
     mem_free(is_listed);
 }
 
+/* Return true if any tombstone was purged. */
+static bool
+trim(struct catalog *catalog)
+{
+    struct catalog_record mark = {.kind = CATALOG_TRIMMED,
+                                  .is_deleted = true,
+                                  .version = trim_tombstones(catalog),
+                                  .name = BYTES_LIT(""),
+                                  .value = BYTES_LIT("")};
+
+    (void)merge_record(catalog, &mark);
+    return mark.version > 0;
+}
+
 bool
 catalog_merge(struct catalog *catalog, struct bytes records)
 {
@@ -358,12 +383,7 @@ catalog_merge(struct catalog *catalog, struct bytes records)
             has_changed |= merge_record(catalog, &record);
     }
     if (has_changed) {
-        record = (struct catalog_record){.kind = CATALOG_TRIMMED,
-                                         .is_deleted = true,
-                                         .version = trim_tombstones(catalog),
-                                         .name = BYTES_LIT(""),
-                                         .value = BYTES_LIT("")};
-        if (catalog->records_trims) (void)merge_record(catalog, &record);
+        (void)trim(catalog);
         atomic_fetch_add(&catalog->generation, 1);
     }
     lock_drop(&catalog->lock);
@@ -378,6 +398,7 @@ catalog_demote(struct catalog *catalog)
     lock_take(&catalog->lock);
     count = catalog->count;
     catalog->count = catalog->bytes = 0;
+    catalog->of_all = catalog->of_majority = 0;
     for (i = 0; i < count; i++) {
         struct catalog_record *old = catalog->records[i];
 
@@ -424,10 +445,20 @@ catalog_is_compared(const struct catalog *catalog)
     return catalog->is_compared;
 }
 
-void
-catalog_record_trims(struct catalog *catalog, bool is_on)
+bool
+catalog_allow_trims(struct catalog *catalog, uint64_t of_all,
+                    uint64_t of_majority)
 {
-    catalog->records_trims = is_on;
+    bool has_risen, is_crowded;
+
+    lock_take(&catalog->lock);
+    has_risen = of_all > catalog->of_all || of_majority > catalog->of_majority;
+    catalog->of_all = of_all;
+    catalog->of_majority = of_majority;
+    if (has_risen && trim(catalog)) atomic_fetch_add(&catalog->generation, 1);
+    is_crowded = catalog->is_crowded;
+    lock_drop(&catalog->lock);
+    return is_crowded;
 }
 
 void
@@ -533,7 +564,7 @@ has_room_beside(struct catalog *catalog, struct bytes change)
 bool
 catalog_has_room(struct catalog *catalog, struct bytes change)
 {
-    size_t bytes = 0, count = 0, i;
+    size_t bytes = 0, count = 0, tombstones = 0, i;
     struct catalog *trial;
 
     if (change.size > CATALOG_BYTES_MAX) return false;
@@ -545,10 +576,15 @@ catalog_has_room(struct catalog *catalog, struct bytes change)
         trial->records[i] = catalog_retain(catalog->records[i]);
     }
     trial->bytes = catalog->bytes;
+    trial->of_all = catalog->of_all;
+    trial->of_majority = catalog->of_majority;
     lock_drop(&catalog->lock);
     (void)catalog_merge(trial, change);
     for (i = 0; i < trial->count; i++) {
-        if (trial->records[i]->is_deleted) continue;
+        if (trial->records[i]->is_deleted &&
+            (!is_tombstone(trial->records[i]) ||
+             ++tombstones <= CATALOG_TOMBSTONES_MAX))
+            continue;
         bytes += size_of(trial->records[i]);
         count++;
     }
@@ -609,6 +645,30 @@ catalog_newest(struct catalog *catalog, enum catalog_kind kind)
     for (size_t i = find_kind(catalog, kind, &end); i < end; i++)
         version = max_u64(version, catalog->records[i]->version);
     lock_drop(&catalog->lock);
+    return version;
+}
+
+uint64_t
+catalog_last_version(struct catalog *catalog)
+{
+    uint64_t version = 0;
+
+    lock_take(&catalog->lock);
+    for (size_t i = 0; i < catalog->count; i++)
+        version = max_u64(version, catalog->records[i]->version);
+    lock_drop(&catalog->lock);
+    return version;
+}
+
+uint64_t
+catalog_last_version_in(struct bytes records)
+{
+    struct wire_reader reader = wire_reader(records);
+    struct catalog_record record;
+    uint64_t version = 0;
+
+    while (read_record(&reader, &record))
+        version = max_u64(version, record.version);
     return version;
 }
 

@@ -10,11 +10,12 @@
  *
  * A deleted record with an empty name deletes all older records of its kind.
  *
- * Only the newest tombstones are kept. CATALOG_TRIMMED
- * has the version up to which they were dropped. Of two catalogs, the one with
- * the lower such version may have missed those deletions. So its users and
- * libraries up to the higher version count only if the other has them too. The
- * records that a new node brings are exempt (catalog_demote).
+ * Old tombstones are purged. CATALOG_TRIMMED has the version up to which that
+ * was done. Of two catalogs, the one with the lower such version may have
+ * missed those deletions. So its users and libraries up to the higher version
+ * count only if the other has them too. A catalog must therefore have all
+ * records up to that version (catalog_allow_trims). The records that a new node
+ * brings are exempt (catalog_demote).
  *
  * Unknown kinds are kept. settings/catalog_sync.c saves and spreads the
  * catalog. All functions are thread-safe.
@@ -45,7 +46,8 @@ enum {
     CATALOG_BYTES_MAX = 16 << 20,
     CATALOG_RECORDS_MAX = 8192,
     CATALOG_FILE_MAX = 5 * CATALOG_BYTES_MAX,
-    CATALOG_TOMBSTONES_MAX = 4096, /* the newest are kept */
+    CATALOG_TOMBSTONES_KEPT = 4096, /* the newest are never purged */
+    CATALOG_TOMBSTONES_MAX = 6144,  /* any further ones count as records */
 };
 
 /* Reference-counted, and immutable but for its counts. */
@@ -89,9 +91,12 @@ void catalog_demote(struct catalog *catalog);
 /* Append puts that end the exemption of demoted records, once the ring has
  * them. They still lose to every other change. */
 void catalog_put_adopted(struct catalog *catalog, struct buf *change);
-/* From now on, record which tombstones are dropped. The catalog must have been
- * in sync with its ring, or it would end the old records that it lacks. */
-void catalog_record_trims(struct catalog *catalog, bool is_on);
+/* The catalog has every record that all members, or a majority of them, had up
+ * to these versions. Tombstones are purged up to the first, and those above
+ * CATALOG_TOMBSTONES_MAX up to the second. Both start at 0. Return true if some
+ * remain above that limit. */
+bool catalog_allow_trims(struct catalog *catalog, uint64_t of_all,
+                         uint64_t of_majority);
 /* Until this process has compared it with a peer's, it may lack any record. */
 void catalog_note_comparison(struct catalog *catalog);
 bool catalog_is_compared(const struct catalog *catalog);
@@ -106,6 +111,9 @@ uint64_t catalog_digest(struct catalog *catalog);
 uint64_t catalog_floor(struct catalog *catalog, enum catalog_kind kind);
 /* The highest version of a kind, including deletions, or 0. */
 uint64_t catalog_newest(struct catalog *catalog, enum catalog_kind kind);
+/* The highest version of any kind, in a catalog or in encoded records. */
+uint64_t catalog_last_version(struct catalog *catalog);
+uint64_t catalog_last_version_in(struct bytes records);
 /* Return a live record to release, or NULL. */
 struct catalog_record *catalog_get(struct catalog *catalog,
                                    enum catalog_kind kind, struct bytes name);

@@ -137,7 +137,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
         return body.size == 1 && body.data[0] == 1;
     if (!is_of_catalog(head->topic))
         return sharing_take(worker_env(worker), head->topic, body);
-    if (catalog_sync_take(worker, head->topic, body, &records))
+    if (catalog_sync_take(worker, head->from.node, head->topic, body, &records))
         ask_node(worker, head->from.node, TOPIC_CATALOG_MERGE,
                  buf_bytes(&records));
     buf_deinit(&records);

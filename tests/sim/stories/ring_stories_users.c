@@ -123,21 +123,58 @@ merge_change(struct sim *sim, struct buf *change)
     buf_deinit(change);
 }
 
+static void
+delete_names(struct sim *sim, int count)
+{
+    struct buf change = {0};
+
+    for (int i = 0; i < count; i++)
+        catalog_delete(node_catalog(sim_node(sim, 0)), &change, CATALOG_USERS,
+                       bytes_of(&i, sizeof(i)), sim_wall_ms(sim, 0));
+    merge_change(sim, &change);
+}
+
+static uint64_t
+trimmed_at(struct sim *sim, uint32_t node)
+{
+    return catalog_floor(node_catalog(sim_node(sim, node)), CATALOG_TRIMMED);
+}
+
+CASE(users, deletions_at_a_cut_off_node_erase_no_other_user)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 77);
+
+    SAYS(sim, 0, "ACL SETUSER early", OK);
+    (void)sim_run_for(sim, SYNC_MS);
+    sim_partition(sim, 1, 6);
+    (void)sim_run_for(sim, SYNC_MS);
+    SAYS(sim, 1, "ACL SETUSER shop", OK);
+    (void)sim_run_for(sim, 1000);
+    delete_names(sim, CATALOG_TOMBSTONES_MAX + 100);
+    (void)sim_run_for(sim, SYNC_MS);
+    sim_heal(sim);
+    (void)sim_run_for(sim, 2 * SYNC_MS);
+    for (uint32_t node = 0; node < 3; node++) {
+        SAYS(sim, node, "ACL USERS",
+             "*3\r\n$7\r\ndefault\r\n$5\r\nearly\r\n$4\r\nshop\r\n");
+        cr_assert(trimmed_at(sim, node) > 0);
+        cr_assert(eq(u64, trimmed_at(sim, node), trimmed_at(sim, 0)));
+    }
+    sim_free(sim);
+}
+
 CASE(users, a_deletion_outlasts_its_tombstone)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 78);
-    struct buf change = {0};
 
     SAYS(sim, 0, "ACL SETUSER former", OK);
     SAYS(sim, 0, "ACL SETUSER present", OK);
     (void)sim_run_for(sim, SYNC_MS);
     sim_crash(sim, 2, false);
     SAYS(sim, 0, "ACL DELUSER former", ":1\r\n");
-    for (int i = 0; i < CATALOG_TOMBSTONES_MAX; i++)
-        catalog_delete(node_catalog(sim_node(sim, 0)), &change, CATALOG_USERS,
-                       bytes_of(&i, sizeof(i)), sim_wall_ms(sim, 0));
-    merge_change(sim, &change);
+    delete_names(sim, CATALOG_TOMBSTONES_MAX);
     (void)sim_run_for(sim, SYNC_MS);
+    cr_assert(trimmed_at(sim, 0) > 0);
     sim_start(sim, 2);
     (void)sim_run_for(sim, SYNC_MS);
     for (uint32_t node = 0; node < 3; node++)

@@ -120,13 +120,14 @@ CASE(catalog, its_size_is_bounded)
     struct bytes half = bytes_of(mem_must_zero(HALF), HALF);
     struct buf change = {0};
 
-    for (int i = 0; i < CATALOG_TOMBSTONES_MAX + 100; i++)
+    (void)catalog_allow_trims(catalog, UINT64_MAX, UINT64_MAX);
+    for (int i = 0; i < CATALOG_TOMBSTONES_KEPT + 100; i++)
         catalog_delete(catalog, &change, CATALOG_FUNCTIONS,
                        bytes_of(&i, sizeof(i)), 1);
     cr_assert(catalog_merge(catalog, buf_bytes(&change)));
     change.used = 0;
     catalog_encode(catalog, &change);
-    cr_expect(eq(sz, change.used, CATALOG_TOMBSTONES_MAX * 16));
+    cr_expect(eq(sz, change.used, CATALOG_TOMBSTONES_KEPT * 16 + 12));
     apply(catalog, BYTES_LIT("a"), &half, 1);
     for (int is_replaced = 0; is_replaced < 2; is_replaced++) {
         change.used = 0;
@@ -165,8 +166,8 @@ outlast_tombstones(struct catalog *catalog, int64_t wall_ms)
 {
     struct buf change = {0};
 
-    catalog_record_trims(catalog, true);
-    for (int i = 0; i < CATALOG_TOMBSTONES_MAX; i++)
+    (void)catalog_allow_trims(catalog, UINT64_MAX, UINT64_MAX);
+    for (int i = 0; i < CATALOG_TOMBSTONES_KEPT; i++)
         catalog_delete(catalog, &change, CATALOG_FUNCTIONS,
                        bytes_of(&i, sizeof(i)), wall_ms);
     cr_assert(catalog_merge(catalog, buf_bytes(&change)));
@@ -219,4 +220,33 @@ CASE(catalog, a_new_node_brings_old_records_until_the_ring_adopts_them)
     buf_deinit(&change);
     catalog_free(ring);
     catalog_free(joining);
+}
+
+/* Tombstone number i gets the version i. */
+CASE(catalog, tombstones_wait_for_the_members_and_then_count_as_names)
+{
+    enum { DELETED = CATALOG_TOMBSTONES_MAX + CATALOG_RECORDS_MAX };
+    struct catalog *catalog = catalog_new();
+    struct buf change = {0};
+
+    for (int i = 0; i < DELETED; i++)
+        catalog_delete(catalog, &change, CATALOG_FUNCTIONS,
+                       bytes_of(&i, sizeof(i)), 1);
+    cr_assert(catalog_merge(catalog, buf_bytes(&change)));
+    change.used = 0;
+    catalog_put(catalog, &change, CATALOG_FUNCTIONS, BYTES_LIT("new"),
+                BYTES_LIT("v"), 1);
+    cr_expect_not(catalog_has_room(catalog, buf_bytes(&change)));
+    cr_expect(eq(u64, catalog_floor(catalog, CATALOG_TRIMMED), 0));
+    cr_expect(catalog_allow_trims(catalog, 0, 100));
+    cr_expect(eq(u64, catalog_floor(catalog, CATALOG_TRIMMED), 100));
+    cr_expect(catalog_has_room(catalog, buf_bytes(&change)));
+    cr_expect_not(catalog_allow_trims(catalog, 0, DELETED));
+    cr_expect(eq(u64, catalog_floor(catalog, CATALOG_TRIMMED),
+                 DELETED - CATALOG_TOMBSTONES_MAX));
+    cr_expect_not(catalog_allow_trims(catalog, DELETED, DELETED));
+    cr_expect(eq(u64, catalog_floor(catalog, CATALOG_TRIMMED),
+                 DELETED - CATALOG_TOMBSTONES_KEPT));
+    buf_deinit(&change);
+    catalog_free(catalog);
 }

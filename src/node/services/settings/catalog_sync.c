@@ -6,6 +6,7 @@
 #include "node/services/settings/access.h"
 #include "redis/command/acl/requirepass.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -27,6 +28,11 @@ struct catalog_sync {
     int64_t leftovers_since_ms, next_review_ms;
     bool has_met[RING_NUMBERS]; /* since the peer became reachable */
     uint32_t next_peer;
+    uint32_t asked_peer;    /* in the last comparison */
+    uint64_t asked_version; /* this node's highest at that time */
+    /* By node number: the peer's highest version in the last comparison. */
+    uint64_t compared[RING_NUMBERS];
+    bool is_crowded; /* see catalog_allow_trims() */
     int64_t next_compare_ms, next_save_ms;
 };
 
@@ -99,17 +105,33 @@ catalog_sync_answer(struct worker *worker, enum peer_topic topic,
     catalog_encode(catalog, answer);
 }
 
+/* Commands compare catalogs too, but only the tick notes what it has asked. */
+static void
+note_compared(struct worker *worker, uint32_t from, struct bytes records)
+{
+    struct catalog_sync *sync = state_of(worker_node(worker));
+
+    if (worker_index(worker) != 0 || from >= RING_NUMBERS) return;
+    if (records.size > 0)
+        sync->compared[from] = catalog_last_version_in(records);
+    else if (from == sync->asked_peer)
+        sync->compared[from] = sync->asked_version;
+}
+
 bool
-catalog_sync_take(struct worker *worker, enum peer_topic topic,
+catalog_sync_take(struct worker *worker, uint32_t from, enum peer_topic topic,
                   struct bytes answer, struct buf *records)
 {
     struct catalog *catalog = node_catalog(worker_node(worker));
     struct wire_reader reader = wire_reader(answer);
     uint64_t digest = wire_u64(&reader);
+    struct bytes theirs = wire_rest(&reader);
     bool is_merged;
 
     if (topic != TOPIC_CATALOG_COMPARE) return false;
-    is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
+    is_merged = !reader.is_bad && catalog_merge(catalog, theirs);
+    if (is_merged ? theirs.size > 0 : answer.size == 0)
+        note_compared(worker, from, is_merged ? theirs : answer);
     if (is_merged || answer.size == 0) {
         state_of(worker_node(worker))->is_complete = true;
         catalog_note_comparison(catalog);
@@ -164,11 +186,54 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
          (catalog_generation(sync->catalog) == 0 ||
           atomic_load(&node_shared(node)->is_loading))))
         return 0;
-    peer = choose_peer(worker, now_ms >= sync->next_compare_ms);
+    peer = choose_peer(worker,
+                       sync->is_crowded || now_ms >= sync->next_compare_ms);
     if (peer == 0) return 0;
     sync->next_compare_ms = now_ms + COMPARE_MS;
+    sync->asked_peer = peer;
+    sync->asked_version = catalog_last_version(sync->catalog);
     wire_put_u64(question, catalog_digest(sync->catalog));
     return peer;
+}
+
+/* ---- Tombstones ---- */
+
+static int
+ascending(const void *a, const void *b)
+{
+    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+
+    return (first > second) - (first < second);
+}
+
+/* This node has all its own records, so alone it purges freely. */
+static void
+allow_trims(struct worker *worker)
+{
+    struct catalog_sync *sync = state_of(worker_node(worker));
+    struct ring *ring = worker_ring(worker);
+    const uint64_t own = UINT64_MAX;
+    struct member_view view;
+    struct buf list = {0};
+    uint64_t *versions;
+    size_t count;
+
+    buf_must_add(&list, &own, sizeof(own));
+    if (ring != NULL) {
+        lock_take(ring_lock(ring));
+        for (uint32_t i = 0; members_at(ring_members(ring), i, &view); i++) {
+            if (!view.is_self && view.number != 0 &&
+                view.health != MEMBER_REMOVED)
+                buf_must_add(&list, &sync->compared[view.number], sizeof(own));
+        }
+        lock_drop(ring_lock(ring));
+    }
+    versions = (void *)list.data;
+    count = list.used / sizeof(own);
+    qsort(versions, count, sizeof(own), ascending);
+    sync->is_crowded = catalog_allow_trims(sync->catalog, versions[0],
+                                           versions[(count - 1) / 2]);
+    buf_deinit(&list);
 }
 
 /* ---- Records that nodes have brought or left ---- */
@@ -230,9 +295,8 @@ review(struct worker *worker)
     struct buf change = {0};
     uint64_t leftovers;
 
-    if (worker_ring(worker) == NULL) return;
-    catalog_record_trims(sync->catalog, sync->is_complete);
-    if (now_ms < sync->next_review_ms ||
+    allow_trims(worker);
+    if (worker_ring(worker) == NULL || now_ms < sync->next_review_ms ||
         atomic_load(&worker_shared(worker)->is_loading))
         return;
     sync->next_review_ms = now_ms + REVIEW_MS;

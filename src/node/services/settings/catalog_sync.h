@@ -12,6 +12,10 @@
  * reachable, and then with one peer a second. If the peer's turns out to lack
  * something, it gets all records. A ring without records sends nothing.
  *
+ * After a comparison, this node has all that the peer had, and the peer's later
+ * changes get higher versions. Only that lets tombstones be purged. So a node
+ * that is cut off keeps them, and in the end refuses new names.
+ *
  * A put may be left out if every member confirms CATALOG_REPEAT. Fewer will not
  * do: any other may have a later change, which would then win.
  *
@@ -39,8 +43,9 @@ bool catalog_sync_save(struct node *node);
 void catalog_sync_answer(struct worker *worker, enum peer_topic topic,
                          struct bytes question, struct buf *answer);
 /* Return true, with all records, if the answering node lacks some. */
-bool catalog_sync_take(struct worker *worker, enum peer_topic topic,
-                       struct bytes answer, struct buf *records);
+bool catalog_sync_take(struct worker *worker, uint32_t from,
+                       enum peer_topic topic, struct bytes answer,
+                       struct buf *records);
 /* Call on worker 0 with each tick. Return a node to compare with, or 0. */
 uint16_t catalog_sync_tick(struct worker *worker, struct buf *question);
 

@@ -224,6 +224,106 @@ CASE(heirs, keep_the_ring_of_a_survivor_that_is_cut_off)
     recovers_with_keys(sim, 3);
 }
 
+/* ---- a survivor that has missed writes ---- */
+
+#define NIL "$-1\r\n"
+#define OLD "$3\r\nold\r\n"
+
+enum loss { RETURN_EMPTY, CRASH, STOP, FORCED_REMOVAL };
+
+/* The survivor misses a DEL and a SET. Then the other two lose their data. */
+static struct sim *
+outlive(enum store_policy policy, bool is_primary, enum loss loss)
+{
+    struct sim *sim = ring_of_pods(3, 3);
+    uint32_t survivor = (primary_of(sim, 0, 3, "session") + !is_primary) % 3;
+    uint32_t others[2] = {(survivor + 1) % 3, (survivor + 2) % 3};
+    char line[96];
+
+    store_limit(sim_store(sim, survivor), 0, policy);
+    SAYS(sim, 0, "SET session old EX 9999", OK);
+    SAYS(sim, 0, "SET price old", OK);
+    (void)sim_run_for(sim, 1000);
+    sim_partition(sim, 1U << survivor, 7 & ~(1U << survivor));
+    (void)sim_run_for(sim, 6000);
+    SAYS(sim, others[0], "DEL session", ":1\r\n");
+    SAYS(sim, others[0], "SET price new", OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        if (loss == RETURN_EMPTY || loss == FORCED_REMOVAL)
+            lose(sim, others[i]);
+        else if (loss == CRASH)
+            sim_crash(sim, others[i], false);
+        else
+            sim_exit(sim, others[i]);
+    }
+    sim_heal(sim);
+    (void)snprintf(line, sizeof(line),
+                   "KULA.TOPOLOGY APPLY FORCE REMOVE node%u:6379 node%u:6379",
+                   others[0], others[1]);
+    if (loss == FORCED_REMOVAL)
+        AWAIT(sim, LONG_MS, says(sim, survivor, line, "slots_after"));
+    for (uint32_t i = 0; i < 2; i++)
+        start(sim, others[i], 3);
+    AWAIT(sim, LONG_MS, says(sim, survivor, "SET lock 1 NX", OK));
+    return sim;
+}
+
+/* The first write after the recovery stays, so keys are dropped only once. */
+static void
+ends_with(struct sim *sim, const char *session, const char *price,
+          bool has_event)
+{
+    SAYS_SOON(sim, 0, "GET lock", "$1\r\n1\r\n");
+    SAYS(sim, 0, "GET session", session);
+    is_equal(sim, 3);
+    (void)sim_run_for(sim, 3000);
+    for (uint32_t node = 0; node < 3; node++) {
+        SAYS(sim, node, "GET session", session);
+        SAYS(sim, node, "GET price", price);
+        SAYS(sim, node, "GET lock", "$1\r\n1\r\n");
+    }
+    cr_assert(says(sim, 0, "KULA.EVENTS", "may have missed") == has_event);
+    sim_free(sim);
+}
+
+CASE(heirs, a_cache_drops_what_its_survivor_cannot_prove_current)
+{
+    for (uint32_t is_primary = 0; is_primary < 2; is_primary++) {
+        for (enum loss loss = RETURN_EMPTY; loss <= STOP; loss++)
+            ends_with(outlive(POLICY_ALLKEYS_LRU, is_primary, loss), NIL, NIL,
+                      true);
+    }
+}
+
+CASE(heirs, protected_keys_stay_and_an_event_says_so)
+{
+    ends_with(outlive(POLICY_VOLATILE_LRU, false, RETURN_EMPTY), NIL, OLD,
+              true);
+    ends_with(outlive(POLICY_NOEVICTION, true, CRASH), OLD, OLD, true);
+}
+
+CASE(heirs, a_forced_removal_drops_nothing)
+{
+    ends_with(outlive(POLICY_ALLKEYS_LRU, false, FORCED_REMOVAL), OLD, OLD,
+              false);
+}
+
+CASE(heirs, a_cache_that_loses_one_copy_at_a_time_keeps_its_keys)
+{
+    struct sim *sim = ring_of_pods(3, 3);
+
+    for (uint32_t turn = 0; turn < 6; turn++) {
+        for (uint32_t node = 0; node < 3; node++)
+            store_limit(sim_store(sim, node), 0, POLICY_ALLKEYS_LRU);
+        sim_crash(sim, turn % 3, false);
+        if (turn >= 3) sim_wipe(sim, turn % 3);
+        start(sim, turn % 3, 3);
+        becomes_quiet(sim, 3, QUIET_MS);
+    }
+    has_keys(sim, 0, KEYS, "v");
+    sim_free(sim);
+}
+
 static void
 commit(struct sim *sim, uint32_t node, struct layout *next)
 {

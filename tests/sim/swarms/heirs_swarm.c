@@ -11,7 +11,9 @@
  *   - Two groups of survivors never both force a recovery.
  *   - No node forgets a ring of which a voter is left.
  *   - After the faults, all nodes are in one ring and take writes.
- *   - A key stays if one of its owners has kept its memory.
+ *   - A protected key stays if one of its owners has kept its memory.
+ *   - A cache, as in a third of the seeds, is written during the faults. It may
+ *     forget a key, but never returns to a value that was replaced.
  */
 #include "cluster/member/inside.h"
 #include "node/inside.h"
@@ -21,6 +23,7 @@
 #include "support/scaled.h"
 
 #include <signal.h>
+#include <stdlib.h>
 
 enum {
     DEFAULT_SEEDS = 12,
@@ -41,7 +44,8 @@ struct pod {
 struct run {
     struct ordered_world world;
     struct pod pods[ORDERED_NODES_MAX];
-    bool is_noisy, has_partitions;
+    bool is_noisy, has_partitions, is_cache;
+    uint32_t written, acknowledged[KEYS]; /* the values of a cache ascend */
     uint32_t intact;       /* a bit for each node that has kept its memory */
     uint32_t owners[KEYS]; /* likewise, before the faults */
     uint32_t recoveries;   /* in the history of the present ring */
@@ -130,6 +134,13 @@ check_node(struct run *run, uint32_t node)
 
 /* ---- Pods ---- */
 
+static void
+set_policy(struct run *run, uint32_t node)
+{
+    if (run->is_cache)
+        store_limit(sim_store(run->world.sim, node), 0, POLICY_ALLKEYS_LRU);
+}
+
 /* With partitions, a majority of empty pods could found a second ring whatever
  * the directive is. So those seeds expect all, as the chart does of three. */
 static void
@@ -139,6 +150,7 @@ start(struct run *run, uint32_t node)
 
     tell(run, "start node", node);
     sim_start(run->world.sim, node);
+    set_policy(run, node);
     sim_members(run->world.sim, node)->bootstrap_expect =
         run->has_partitions || nodes <= 3 ? nodes : nodes / 2 + 1;
     run->pods[node].back_ms = 0;
@@ -207,6 +219,19 @@ plan_losses(struct run *run)
     return is_one_wave;
 }
 
+/* A conditional write is acknowledged only by a quorum. */
+static void
+write_cache(struct run *run)
+{
+    uint32_t node = roll(run, run->world.nodes), key = roll(run, KEYS);
+    char line[64];
+
+    if (voter_at(run, node) == NULL) return;
+    (void)snprintf(line, sizeof(line), "SET key%u %u XX", key, ++run->written);
+    if (sim_call(run->world.sim, node, line)[0] == '+')
+        run->acknowledged[key] = run->written;
+}
+
 static void
 run_faults(struct run *run)
 {
@@ -223,6 +248,7 @@ run_faults(struct run *run)
             sim_partition(sim, side, all & ~side);
             next_ms = sim_now_ms(sim) + 1 + roll(run, 2 * FAULTS_MS);
         }
+        if (run->is_cache && roll(run, 10) == 0) write_cache(run);
         step(run);
     }
     tell(run, "heal; intact mask", run->intact);
@@ -282,6 +308,8 @@ write_keys(struct run *run, uint32_t round)
             ordered_fail(world, "%s fails", line);
     }
     (void)sim_run_for(world->sim, 1000);
+    memset(run->acknowledged, 0, sizeof(run->acknowledged));
+    run->written = ROUNDS;
     run->intact = (1U << world->nodes) - 1;
 }
 
@@ -297,6 +325,23 @@ check_keys(struct run *run, uint32_t round)
             strcmp(sim_call(run->world.sim, i % run->world.nodes, line),
                    value) != 0)
             ordered_fail(&run->world, "key%u is lost", i);
+    }
+}
+
+static void
+check_cache(struct run *run)
+{
+    for (uint32_t i = 0; i < KEYS; i++) {
+        const char *reply;
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "GET key%u", i);
+        reply = sim_call(run->world.sim, i % run->world.nodes, line);
+        if (strcmp(reply, "$-1\r\n") != 0 &&
+            (reply[0] != '$' ||
+             strtoul(strchr(reply, '\n') + 1, NULL, 10) < run->acknowledged[i]))
+            ordered_fail(&run->world, "key%u was set to %u, but is %s", i,
+                         run->acknowledged[i], reply);
     }
 }
 
@@ -319,6 +364,9 @@ run_seed(struct run *run, uint64_t seed)
     run->has_partitions = seed % 2 == 0;
     ordered_start(world, seed, 1, world->nodes, run->is_noisy);
     sim_set_setting(world->sim, SETTING_REPLACE_LOST_MAJORITY, "yes");
+    run->is_cache = seed / 2 % 3 == 1;
+    for (uint32_t node = 0; node < world->nodes; node++)
+        set_policy(run, node);
     for (uint32_t round = 0; round <= ROUNDS; round++) {
         bool is_one_wave;
 
@@ -328,7 +376,9 @@ run_seed(struct run *run, uint64_t seed)
         run_faults(run);
         await_recovery(run);
         /* Between two waves, a larger ring can move a key to other owners. */
-        if (is_one_wave || world->nodes <= 3) check_keys(run, round);
+        if (!run->is_cache && (is_one_wave || world->nodes <= 3))
+            check_keys(run, round);
+        if (run->is_cache) check_cache(run);
     }
     if (world->failure[0] == '\0') ordered_check_copies(world);
     sim_free(world->sim);

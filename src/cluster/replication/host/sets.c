@@ -24,6 +24,7 @@
 #include "cluster/replication/host/lean/lean_message.h"
 #include "cluster/replication/host/lean/lean_state.h"
 #include "cluster/replication/host/local_set.h"
+#include "cluster/replication/host/lost_quorum.h"
 #include "cluster/replication/host/read_leases.h"
 #include "cluster/replication/host/reads.h"
 #include "cluster/replication/host/scrub.h"
@@ -155,9 +156,18 @@ refresh_all(struct sets *sets)
 {
     struct local_set *local;
 
-    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         local_set_refresh(local);
+        lost_quorum_check(local);
+    }
     guard_note_progress(sets);
+}
+
+static void
+check(struct local_set *local)
+{
+    local_set_check(local);
+    lost_quorum_check(local);
 }
 
 static void
@@ -166,7 +176,17 @@ check_all(struct sets *sets)
     struct local_set *local;
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
-        local_set_check(local);
+        check(local);
+}
+
+/* A set whose other members are all removed elects as soon as it starts. */
+static void
+check_started(struct sets *sets)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        lost_quorum_check(local);
 }
 
 static void
@@ -177,7 +197,7 @@ check_changed(struct sets *sets)
     for (size_t i = 0; rset_table_changed(sets->table, i, &id); i++) {
         const struct set_view *view = sets_view(sets, id);
 
-        if (view != NULL && view->local != NULL) local_set_check(view->local);
+        if (view != NULL && view->local != NULL) check(view->local);
     }
 }
 
@@ -185,7 +205,11 @@ void
 sets_follow(struct sets *sets, const struct sets_layout *layout,
             struct sets_time time)
 {
+    uint64_t removed[RING_NUMBERS / 64];
+
     guard_enter(sets, time);
+    for (uint32_t i = 0; i < RING_NUMBERS / 64; i++)
+        removed[i] = layout->removed[i] & ~sets->removed[i];
     if (sets->self == RING_NOBODY) {
         sets_upkeep_attach(sets);
         sets_handoff_recover(sets);
@@ -198,6 +222,7 @@ sets_follow(struct sets *sets, const struct sets_layout *layout,
         sets->status.has_strays = true;
         sets->status.disturbed_ms = time.now_ms;
     }
+    if (!layout->is_by_operator) lost_quorum_note_removed(sets, removed);
     durable_end_recovery(sets);
     refresh_all(sets);
     guard_leave(sets);
@@ -372,6 +397,7 @@ advance(struct sets *sets)
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
+    if (UNLIKELY(sets->before.table != NULL)) check_started(sets);
     sets_call_again(sets, sets_handoff_turn(sets));
     sets_call_again(sets, reads_report(sets));
     sets_call_again(sets, cold_bases_deadline_ms(sets));

@@ -389,6 +389,8 @@ begin_tenure(struct rset *set)
             has_quorum(set, voters(set), set->options.self)
                 ? "a quorum has voted for it"
                 : "all owners have answered, and none has a better copy");
+    set_losses_begin_tenure(set,
+                            has_quorum(set, voters(set), set->options.self));
     take_role(set, SET_PRIMARY);
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].stream.state = STREAM_NONE;

@@ -95,6 +95,7 @@ begin_repair(struct rset *set, uint32_t from, const struct set_message *message)
     set->is_receiving = true;
     set->cursor = message->status.position;
     set->repairs++;
+    set->was_repaired = true;
     set->own->is_repairing = true;
     set_copy_jump(set, set->own->position);
     set_copy_save(set);

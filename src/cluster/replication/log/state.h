@@ -67,6 +67,7 @@ struct set_owner {
     uint64_t run;
     bool is_heard; /* in that run, and after it learned of our run */
     bool is_reachable;
+    bool is_accounted; /* losses.c; a restart or removal clears it */
     uint64_t received; /* the sequence of its last message */
 
     struct set_status told; /* the last status sent to it */
@@ -126,6 +127,9 @@ struct rset {
     struct position cursor;
     /* The primary's log end as it learned of our run. */
     struct position recovery_end;
+
+    uint32_t lost;     /* losses.c */
+    bool was_repaired; /* a repair has begun in this run */
 
     uint64_t jump_index; /* see set_copy_jump() */
     struct set_feed feed;
@@ -297,6 +301,11 @@ void set_commit_advance(struct rset *set);
 void set_commit_trim(struct rset *set, size_t backlog_bytes);
 /* Return the index that would have committed without leases. */
 uint64_t set_commit_unheld(const struct rset *set);
+
+/* ---- losses.c ---- */
+
+/* Call it before the tenure's first entry. `is_proven`: by a quorum's votes. */
+void set_losses_begin_tenure(struct rset *set, bool is_proven);
 
 /* ---- lease.c ---- */
 

@@ -6,6 +6,7 @@
 #include "cluster/topology/recovery.h"
 
 #include "cluster/member/heirs.h"
+#include "cluster/topology/plan.h"
 #include "cluster/topology/vote.h"
 
 #include <stdio.h>
@@ -36,4 +37,23 @@ recovery_request(const struct members *members,
     (void)snprintf(request->reason, sizeof(request->reason),
                    "empty nodes took their addresses, and no majority is left");
     return request->node_count > 0;
+}
+
+uint32_t
+recovery_find_blocker(const struct members *members)
+{
+    uint32_t voters = 0, staying = 0, leaver = RING_NOBODY;
+    struct member_view view;
+
+    if (!heirs_are_enabled(members) || members_layout(members) == NULL)
+        return RING_NOBODY;
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (!vote_is_voter(members, &view)) continue;
+        voters++;
+        staying += view.health == MEMBER_UP && !view.is_self;
+        if (view.health != MEMBER_UP && !heirs_replace(members, &view) &&
+            layout_find(members_layout(members), view.number)->is_leaving)
+            leaver = view.number;
+    }
+    return 2 * staying > voters ? RING_NOBODY : leaver;
 }

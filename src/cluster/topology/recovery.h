@@ -11,5 +11,8 @@
  * should remove the missing members. The planner adds the wait. */
 bool recovery_request(const struct members *members,
                       struct topology_request *request);
+/* Return a dead leaver that would block the recovery if this node stopped and
+ * returned empty, or RING_NOBODY. No heir will ever take a leaver's address. */
+uint32_t recovery_find_blocker(const struct members *members);
 
 #endif

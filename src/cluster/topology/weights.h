@@ -3,7 +3,7 @@
  *
  * A member keeps its weight when it is resized. Otherwise a rolling resize
  * would move data, and divide a ring with `replicas auto`. So each node gossips
- * its present size, and a new one takes the weight of its equals.
+ * its present size, and a new one gets a weight in proportion to the others'.
  */
 #ifndef CLUSTER_TOPOLOGY_WEIGHTS_H
 #define CLUSTER_TOPOLOGY_WEIGHTS_H
@@ -18,5 +18,13 @@ double weights_derive(uint64_t memory_bytes, uint32_t worker_count);
 double weights_of_equals(const struct members *members,
                          const struct layout *layout,
                          const struct layout_member *member);
+/* The same. Without such owners, scale the member's size by the owners' median
+ * of weight / size. Return 0 if the member keeps the weight that it brings. */
+double weights_of_newcomer(const struct members *members,
+                           const struct layout *layout,
+                           const struct layout_member *member);
+/* Return true if a new node that brings this weight could get another one. */
+bool weights_may_differ(const struct members *members,
+                        const struct layout *layout, double weight);
 
 #endif

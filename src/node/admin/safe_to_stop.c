@@ -13,6 +13,7 @@
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
 #include "cluster/replication/host/unusable.h"
+#include "cluster/topology/recovery.h"
 #include "cluster/topology/stop_permit.h"
 #include "cluster/topology/topology.h"
 #include "config/choices.h"
@@ -189,6 +190,22 @@ has_learners(struct worker *worker)
     return has_any;
 }
 
+static void
+check_recovery(struct worker *worker, struct reasons *reasons)
+{
+    uint32_t leaver;
+
+    ring_enter(worker);
+    leaver = recovery_find_blocker(ring_members(worker_ring(worker)));
+    ring_leave(worker);
+    if (leaver == RING_NOBODY || reasons->count == REASONS_MAX) return;
+    (void)snprintf(reasons->texts[reasons->count++], REASON_BYTES,
+                   "node %u is down and has not finished leaving, so this node "
+                   "could not rejoin without its files; first run 'kula-ctl "
+                   "remove %u'",
+                   leaver, leaver);
+}
+
 /* After a restart, this node has only its newest secret. */
 static void
 check_secret(const struct worker *worker, struct reasons *reasons)
@@ -237,6 +254,7 @@ check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
         indexes_stats(worker_shared(worker)->store, BYTES_LIT(""))
             .pending_slots,
         "slots are still being indexed for search");
+    check_recovery(worker, reasons);
     check_secret(worker, reasons);
 }
 

@@ -11,6 +11,7 @@
 #include "cluster/member/layout.h"
 #include "cluster/topology/gauges.h"
 #include "cluster/topology/plan.h"
+#include "cluster/topology/shrinking.h"
 #include "cluster/topology/topology.h"
 #include "node/links/bus.h"
 #include "node/reports/findings.h"
@@ -21,6 +22,7 @@
 #include "node/services/settings/quorums.h"
 #include "node/topology_host.h"
 
+#include <math.h>
 #include <stdio.h>
 
 enum { QUOTED_MAX = 128 };
@@ -279,6 +281,21 @@ nominal(struct ring_replicas replicas)
     return replicas;
 }
 
+/* Return the number of warnings written. */
+static uint32_t
+put_evictions(struct reply *reply, const struct ring *ring,
+              const struct layout *plan)
+{
+    struct shrinking loss = shrinking_estimate(ring_members(ring), plan);
+
+    if (loss.bytes <= 0) return 0;
+    reply_bulkf(reply,
+                "the ring will evict about %.0f %% of its data (%.1f MB), "
+                "because some nodes lack the capacity for their new slots",
+                ceil(100 * loss.fraction), loss.bytes / (1024 * 1024));
+    return 1;
+}
+
 /* Say what the ring gives up when W stops being a majority of N, when the
  * racks become uneven, or when more nodes mean more work. */
 static void
@@ -344,6 +361,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
         reply_bulk_str(reply, copies);
         count++;
     }
+    count += put_evictions(reply, ring, plan);
     count += findings_reply_for_plan(ring, plan, reply);
     reply_set_array(reply, place, count);
 }

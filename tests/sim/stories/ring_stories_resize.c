@@ -112,8 +112,19 @@ CASE(resize, a_new_node_takes_the_weight_of_its_equals)
     configure(sim, 5, SETTING_RING_WEIGHT, "0.75");
     cr_expect(join(sim, 5) == 0.75);
     configure(sim, 6, SETTING_MAXMEMORY, "2gb");
-    cr_expect(join(sim, 6) == 0.5);
+    cr_expect(join(sim, 6) == 0.17); /* two thirds of the others' size */
     cr_expect(weight_of(sim, 0) == 0.25);
+    sim_free(sim);
+}
+
+CASE(resize, a_new_node_of_the_old_size_gets_a_smaller_weight)
+{
+    struct sim *sim = filled_ring(3);
+
+    for (uint32_t node = 0; node < 3; node++)
+        configure(sim, node, SETTING_MAXMEMORY, "4gb");
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_expect(join(sim, 3) == 0.06);
     sim_free(sim);
 }
 
@@ -192,6 +203,38 @@ CASE(resize, a_leaver_that_is_cut_off_stalls_nothing_and_keeps_its_writes)
     is_equal(sim, 4);
     (void)snprintf(count, sizeof(count), ":%u\r\n", KEYS + taken);
     SAYS(sim, 0, "DBSIZE", count);
+    sim_free(sim);
+}
+
+CASE(resize, cancelling_another_change_keeps_a_returned_leaver_leaving)
+{
+    struct sim *sim = filled_ring(5);
+    uint32_t number = drain_unheard(sim, 4, "LEAVE");
+
+    sim_set_setting(sim, SETTING_TRANSFER_RATE, "1");
+    apply(sim, "WEIGHT node3:6379 0.05");
+    sim_heal(sim);
+    AWAIT(sim, plan_is_up(sim_members(sim, 0), number));
+    apply(sim, "CANCEL");
+    sim_set_setting(sim, SETTING_TRANSFER_RATE, "0");
+    AWAIT(sim, sim->nodes[4].is_down);
+    is_equal(sim, 4);
+    sim_free(sim);
+}
+
+CASE(resize, a_dead_leaver_that_would_block_recovery_refuses_the_permit)
+{
+    struct sim *sim = filled_ring(4);
+
+    (void)drain_unheard(sim, 3, "LEAVE");
+    (void)sim_run_for(sim, DETECTED_MS);
+    expect(sim, 1, "KULA.SAFETOSTOP", "safe\r\n:1");
+    sim_set_setting(sim, SETTING_REPLACE_LOST_MAJORITY, "yes");
+    (void)sim_run_for(sim, 2000);
+    expect(sim, 1, "KULA.SAFETOSTOP RESERVE 10", "kula-ctl remove");
+    apply(sim, "REMOVE node3:6379");
+    becomes_quiet(sim, 3, QUIET_MS);
+    expect(sim, 1, "KULA.SAFETOSTOP", "safe\r\n:1");
     sim_free(sim);
 }
 

@@ -9,6 +9,7 @@
 #include "support/scaled.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { KEYS = 200, DETECTED_MS = 8000, LONG_MS = 40000 };
 
@@ -284,33 +285,20 @@ CASE(topology, the_sides_of_a_partition_keep_each_other)
     ends_with(sim, 5);
 }
 
-CASE(topology, two_dead_nodes_are_removed_after_a_longer_wait)
+CASE(topology, self_healing_removes_no_node_that_may_hold_the_last_copies)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 5, NULL);
     uint64_t epoch = epoch_of(sim);
 
-    sim_set_setting(sim, SETTING_REPLACE_AFTER, "100");
-    sim_crash(sim, 4, true);
-    (void)sim_run_for(sim, 50000);
-    sim_crash(sim, 3, true);
-    (void)sim_run_for(sim, 190000);
-    cr_assert(epoch_of(sim) == epoch);
-    ends_with(sim, 3);
-}
-
-CASE(topology, two_dead_nodes_stay_if_too_few_would_remain)
-{
-    struct sim_ring ring = {.replicas = 4, .read_quorum = 3, .write_quorum = 2};
-    struct sim *sim = filled_ring(&ring, 5, NULL);
-    uint64_t epoch = epoch_of(sim);
-
     sim_set_setting(sim, SETTING_REPLACE_AFTER, "5");
-    sim_crash(sim, 3, true);
     sim_crash(sim, 4, true);
-    (void)sim_run_for(sim, 2 * LONG_MS);
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, 3 * LONG_MS);
     cr_assert(epoch_of(sim) == epoch);
-    sim_free(sim);
+    REJECTS(sim, 0, "REMOVE node3:6379 node4:6379", "only copies");
+    APPLIES(sim, 0, "FORCE REMOVE node3:6379 node4:6379");
+    ends_with(sim, 3);
 }
 
 CASE(topology, removing_a_dead_node_needs_free_memory)
@@ -337,6 +325,38 @@ CASE(topology, removing_a_dead_node_needs_free_memory)
     sim_wipe(sim, 2);
     sim_start(sim, 2);
     becomes_quiet(sim, 3, QUIET_MS);
+    sim_free(sim);
+}
+
+CASE(topology, a_plan_says_how_much_a_cache_will_evict)
+{
+    struct sim_ring ring = {.replicas = 1, .read_quorum = 1, .write_quorum = 1};
+    struct sim *sim = filled_ring(&ring, 2, NULL);
+    const char *plan = "KULA.TOPOLOGY PLAN LEAVE node1:6379", *warning;
+    uint64_t before, evicted;
+    char line[64];
+    long percent;
+
+    for (uint32_t node = 0; node < 2; node++)
+        store_limit(sim_store(sim, node), 16 << 20, POLICY_ALLKEYS_LRU);
+    sim_set_setting(sim, SETTING_MAXMEMORY, "16mb");
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(strstr(sim_call(sim, 0, plan), "will evict") == NULL);
+    for (uint32_t i = 0; i < 2 * KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "SETRANGE large:%u 50000 x", i);
+        SAYS(sim, 0, line, ":50001\r\n");
+    }
+    (void)sim_run_for(sim, DETECTED_MS);
+    before =
+        store_count(sim_store(sim, 0), 0) + store_count(sim_store(sim, 1), 0);
+    warning = strstr(sim_call(sim, 0, plan), "will evict about ");
+    cr_assert(warning != NULL);
+    percent = strtol(warning + strlen("will evict about "), NULL, 10);
+    APPLIES(sim, 0, "LEAVE node1:6379");
+    becomes_quiet(sim, 1, QUIET_MS);
+    evicted = before - store_count(sim_store(sim, 0), 0);
+    cr_assert(labs(percent - (long)(100 * evicted / before)) <= 10,
+              "%ld %% planned, %lu of %lu evicted", percent, evicted, before);
     sim_free(sim);
 }
 

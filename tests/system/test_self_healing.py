@@ -96,6 +96,25 @@ def test_a_survivor_replaces_a_lost_majority(make_ring):
     assert "no majority is left" in ring[2].ctl("events").stdout
 
 
+@pytest.mark.full
+def test_a_cache_revives_no_key_when_two_nodes_restart(start_ring):
+    ring = start_ring(3, *QUICK, "--save", "",
+                      "--maxmemory-policy", "allkeys-lru",
+                      "--eviction-policy-prefix", "job:", "noeviction")
+    with ring[0].client(single_connection_client=True) as client:
+        client.mset({"session": "valid", "job:1": "waiting"})
+        assert client.wait(2, 30000) == 2
+    for node in ring[1:]:
+        node.kill()
+    for node in ring[1:]:
+        node.start()
+    await_members(ring)
+    for node in ring:
+        assert node.call("MGET", "session", "job:1") == [None, "waiting"]
+    wait_for(lambda: "evicted 1 keys and kept 1"
+             in ring[0].ctl("events").stdout)
+
+
 @pytest.mark.ci
 def test_every_status_says_to_wait_and_names_the_heirs(make_ring):
     ring = make_ring(3, *HEIRS, "--bootstrap-expect", 3).start()

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "cluster/topology/gauges.h"
+#include "cluster/topology/plan.h"
 #include "cluster/topology/steps.h"
 
 #include <math.h>
@@ -24,29 +25,12 @@ capacity_of(const uint64_t *gauges)
     return disk > 0 ? disk : (double)gauges[GAUGE_ROOM];
 }
 
-static double
-held_per_slot(const struct members *members, const struct ring_map *map)
-{
-    double bytes = 0, slots = 0;
-    struct member_view view;
-
-    for (uint32_t i = 0; members_at(members, i, &view); i++) {
-        uint32_t owned = ring_map_owned(map, view.number);
-
-        if (owned == 0 || view.health != MEMBER_UP ||
-            !(view.extras->gauges[GAUGE_FLAGS] & FLAG_VALID))
-            continue;
-        bytes += (double)view.extras->gauges[GAUGE_HELD];
-        slots += owned;
-    }
-    return slots > 0 ? bytes / slots : 0;
-}
-
 struct shrinking
 shrinking_estimate(const struct members *members, const struct layout *plan)
 {
     struct ring_map *map = layout_map(plan);
-    double slot_bytes = held_per_slot(members, map), slots = 0;
+    double slot_bytes = plan_bytes_per_slot(members, map, GAUGE_HELD),
+           slots = 0;
     double *excess = mem_must_zero(RING_NUMBERS * sizeof(*excess));
     uint16_t peaks[RING_NUMBERS] = {0};
     struct member_view view;

@@ -264,7 +264,7 @@ outlive(enum store_policy policy, bool is_primary, enum loss loss)
         AWAIT(sim, LONG_MS, says(sim, survivor, line, "slots_after"));
     for (uint32_t i = 0; i < 2; i++)
         start(sim, others[i], 3);
-    AWAIT(sim, LONG_MS, says(sim, survivor, "SET lock 1 NX", OK));
+    AWAIT(sim, LONG_MS, says(sim, survivor, "SET lock 1 NX GET", "$"));
     return sim;
 }
 

@@ -91,11 +91,11 @@ begin_repair(struct rset *set, uint32_t from, const struct set_message *message)
     }
     CHECK_RULES(set_check_repair(set, from));
     if (!set_copy_read_records(set, message->body)) return ERR_SYNTAX;
+    set->was_repaired = true;
     set->own->is_forked = false;
     set->is_receiving = true;
     set->cursor = message->status.position;
     set->repairs++;
-    set->was_repaired = true;
     set->own->is_repairing = true;
     set_copy_jump(set, set->own->position);
     set_copy_save(set);

@@ -45,6 +45,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_OWN_LOG "the log holds no data of users"
 #define REASON_THREADS "each of io-threads reads, executes and writes"
 #define REASON_USE_IO_THREADS "use io-threads"
+#define REASON_NO_FORGETTING "the ring waits for a member until it is removed"
 #define REASON_CPULIST "the system places the threads"
 #define REASON_OTHER_SERVER "specific to another server"
 #define REASON_GONE "Redis 7 has no such directive any more"

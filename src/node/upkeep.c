@@ -268,8 +268,6 @@ read_settings(struct ring *ring)
                  ring_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
     read_datacenters(ring);
     store_keep_siblings(view->store, keeps_siblings);
-    atomic_store(&view->forget_ms,
-                 ring_setting(ring, SETTING_FORGET_AFTER) * 1000);
     if (hints_bytes <= 0) hints_bytes = max_bytes / HINTS_SHARE;
     if (hints_bytes > 0)
         atomic_store(&view->hints_max_bytes, (uint64_t)hints_bytes);

@@ -246,7 +246,7 @@ init
         CLEAR(sent);
         sent_share = 0 DONE
     STEP(!is_provisional) delivered_through = clock DONE
-    STEP(is_provisional && !has_been_forgotten) /* forget-after has passed */
+    STEP(is_provisional && !has_been_forgotten) /* its holder is removed */
         has_been_forgotten = true;
         delivered_through = clock DONE
 

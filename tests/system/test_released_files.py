@@ -26,9 +26,6 @@ from test_search_definitions import has_search, set_search, without_bus
 EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
 # These share the data and the folders of level4_data.py.
 LARGE_FIXTURES = pytest.mark.parametrize("old", range(4, 11))
-# The fixtures' provisional writes are older than the default forget-after, so
-# a primary may ignore those that reach it after its election.
-NEVER_FORGET = "--forget-after", 2_000_000_000
 
 
 def only_level(*numbers):
@@ -48,7 +45,7 @@ def check(node, old, has_rules=True):
 
 @LARGE_FIXTURES
 def test_ring_with_undelivered_hints(make_ring, old):
-    ring = make_ring(5, "--appendonly", "yes", *OPTIONS, *NEVER_FORGET,
+    ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
                      *["--read-quorum", 3] * (old >= 6))
     restore_ring(ring, f"level{old}")
     client = ring.start()[4].client()
@@ -199,7 +196,7 @@ def test_ring_that_was_raised_once_before(make_ring, old):
 
 @only_level(11)
 def test_ring_whose_last_node_wrote_alone(make_ring, old):
-    ring = make_ring(3, *level11_data.RING_OPTIONS, *NEVER_FORGET)
+    ring = make_ring(3, *level11_data.RING_OPTIONS)
     for node in restore_ring(ring, f"level{old}").start():
         level11_data.check_ring(node)
         check(node, old)

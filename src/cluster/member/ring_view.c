@@ -8,7 +8,6 @@ enum {
     LEAN_LEAST = 64, /* a shorter value is hardly larger than its stub */
     HINTS_BYTES = 64 * 1024 * 1024,
 };
-#define FORGET_MS (INT64_C(24) * 3600 * 1000)
 
 struct ring_view *
 ring_view_new(struct store *store)
@@ -19,7 +18,6 @@ ring_view_new(struct store *store)
     view->slot_count = store_slot_count(store);
     view->lean_least = LEAN_LEAST;
     atomic_init(&view->hints_max_bytes, HINTS_BYTES);
-    atomic_init(&view->forget_ms, FORGET_MS);
     atomic_init(&view->watched_until_ms, INT64_MAX);
     atomic_init(&view->read_quorum, 1);
     atomic_init(&view->write_quorum, 1);

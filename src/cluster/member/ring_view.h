@@ -66,8 +66,7 @@ struct ring_view {
     _Atomic uint8_t scope;            /* enum quorum_scope */
     _Atomic bool is_conditional_safe; /* conditional-writes */
     _Atomic uint64_t hints_max_bytes;
-    _Atomic int64_t forget_ms; /* forget-after */
-    _Atomic bool is_lean;      /* some prefix has fewer copies than the ring */
+    _Atomic bool is_lean; /* some prefix has fewer copies than the ring */
     uint32_t lean_least; /* smallest value replaced by a stub; set at startup */
     _Atomic bool has_pressure; /* tombstones take more than their share */
 };

@@ -18,7 +18,8 @@ folding_set_bounds(struct store *store, struct stamp committed, int64_t wall_ms)
 /*
  * Until the horizon has passed the raise to level 12, older releases' writes
  * may be undelivered. Those of 0.9 add to idle provisional shares. Those of 0.1
- * are whole counters of any age, so forget-after must not close their shares.
+ * are whole counters of any age. Up to 1.0, time alone could move a horizon
+ * past them, so such a horizon must not close their shares.
  */
 struct counter_horizon
 folding_horizon(const struct store *store, uint32_t slot)

@@ -77,8 +77,6 @@ CASE(ring_counters, an_old_amount_does_not_come_back_with_who_was_away_for_long)
     struct sim *sim = ring_of(&STRICT, 3, 331);
     uint32_t i, round;
 
-    for (i = 0; i < 3; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     call_each(sim, "INCRBY n%u 100", ":100\r\n");
     (void)sim_run_for(sim, ROUNDS_MS);
     sim_partition(sim, 4u, 3u);
@@ -416,18 +414,21 @@ FULL_CASE(ring_counters, after_an_upgrade_an_idle_provisional_share_stays)
 
 /* The silent member may have a copy from 0.1, with newer states of old shares.
  */
-CASE(ring_counters, after_an_upgrade_forget_after_closes_no_share)
+CASE(ring_counters, after_an_upgrade_an_old_horizon_closes_no_share)
 {
     struct sim *sim = ring_with_old_counter(3, 346);
     uint32_t primary = primary_of(sim, 0, 3, "n");
+    struct store *store = sim_store(sim, primary);
+    uint32_t slot = store_key(store, 0, BYTES_LIT("n")).slot;
+    struct stamp now;
 
-    for (uint32_t i = 0; i < 3; i++) {
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
-    }
     sim_crash(sim, (primary + 1) % 3, true);
     (void)sim_run_for(sim, 60 * 1000);
     assume_recent_upgrade(sim, 3);
-    pass_horizon(sim, primary);
+    now = stamp_next(STAMP_NEVER, sim_wall_ms(sim, primary), 0);
+    store_lock(store, slot);
+    store_set_repaired(store, slot, now, now); /* as 1.0 did after a day */
+    store_unlock(store, slot);
     SAYS(sim, primary, "INCR n", ":4\r\n");
     cr_assert(gt(sz, shares_of(sim, primary, "n"), 1));
     sim_free(sim);
@@ -496,14 +497,12 @@ damage_hint(struct sim *sim, uint32_t node, const char *name)
     return is_found;
 }
 
-CASE(ring_counters, a_hint_that_never_merges_is_dropped_after_forget_after)
+CASE(ring_counters, a_hint_that_never_merges_is_dropped_after_minutes)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 348);
     uint32_t owners[3], damaged = 0;
 
     sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
-    for (uint32_t i = 0; i < NODES; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     owners_of(sim, NODES, "n", owners);
     fork_at(sim, owners, owners[2]);
     SAYS(sim, owners[2], "HSET {n}hash f v", ":1\r\n");
@@ -514,6 +513,7 @@ CASE(ring_counters, a_hint_that_never_merges_is_dropped_after_forget_after)
     sim_heal(sim);
     (void)sim_run_for(sim, 30 * 1000);
     cr_assert(eq(u64, conflicts_of(sim, NODES), 0));
+    (void)sim_run_for(sim, 4 * 60 * 1000);
     heals_to(sim, "$1\r\n1\r\n");
     cr_assert(eq(u64, conflicts_of(sim, NODES), 1));
     sim_free(sim);

@@ -1,23 +1,12 @@
 /*
- * Stories of nodes that are away for longer than others remember what was
- * deleted.
+ * Stories of nodes that are away for long: what was deleted meanwhile stays
+ * deleted, and what they wrote arrives.
  */
 #include "sim/stories/story.h"
 
 #include <stdio.h>
 
 enum { MINUTE_MS = 60 * 1000 };
-
-static struct sim *
-forgetful(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
-{
-    struct sim *sim = ring_of(ring, nodes, seed);
-    uint32_t i;
-
-    for (i = 0; i < nodes; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
-    return sim;
-}
 
 static uint64_t
 tombstone_bytes(struct sim *sim, uint32_t node)
@@ -40,21 +29,9 @@ delete_keys(struct sim *sim, uint32_t count)
     }
 }
 
-/* The same of nodes that keep a log. */
-static struct sim *
-forgetful_with_logs(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
-{
-    uint32_t started = ring->started > 0 ? ring->started : nodes, i;
-    struct sim *sim = ring_with_logs(ring, nodes, seed, &QUICK);
-
-    for (i = 0; i < started; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
-    return sim;
-}
-
 CASE(ring_forget, a_deleted_key_does_not_come_back_with_who_was_away_for_long)
 {
-    struct sim *sim = forgetful(&STRICT, 3, 301);
+    struct sim *sim = ring_of(&STRICT, 3, 301);
     uint32_t i;
 
     set_keys(sim, 0, 40, "v");
@@ -65,10 +42,8 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_with_who_was_away_for_long)
     SAYS(sim, 0, "DEL key:0 key:1 key:2 n", ":4\r\n");
     SAYS(sim, 1, "SET key:3 w3", "+OK\r\n");
     (void)sim_run_for(sim, MINUTE_MS / 2);
-    cr_expect(tombstone_bytes(sim, 0) > 0, "it may come back");
     (void)sim_run_for(sim, 2 * MINUTE_MS);
-    cr_expect(eq(u64, tombstone_bytes(sim, 0), 0), "not waited for any more");
-    cr_expect(eq(u64, tombstone_bytes(sim, 1), 0));
+    cr_expect(tombstone_bytes(sim, 0) > 0);
     SAYS(sim, 0, "INCR n", ":1\r\n");
     sim_heal(sim);
     SAYS_SOON(sim, 2, "GET key:0", "$-1\r\n");
@@ -84,7 +59,7 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_with_who_was_away_for_long)
 
 CASE(ring_forget, who_slept_for_long_serves_nothing_of_old)
 {
-    struct sim *sim = forgetful(&STRICT, 3, 308);
+    struct sim *sim = ring_of(&STRICT, 3, 308);
     uint32_t sleeper = primary_of(sim, 0, 3, "k"), other = (sleeper + 1) % 3, i;
 
     SAYS(sim, 0, "SET k v", "+OK\r\n");
@@ -94,7 +69,7 @@ CASE(ring_forget, who_slept_for_long_serves_nothing_of_old)
     (void)sim_run_for(sim, 5000);
     SAYS_SOON(sim, other, "DEL k n", ":2\r\n");
     (void)sim_run_for(sim, 3 * MINUTE_MS - 5000 - 100);
-    cr_expect(eq(u64, tombstone_bytes(sim, other), 0));
+    cr_expect(tombstone_bytes(sim, other) > 0);
     for (i = 0; i < 100; i++) { /* asked from before it wakes up */
         const char *reply = sim_call(sim, sleeper, "APPEND k w");
 
@@ -112,7 +87,7 @@ CASE(ring_forget, who_slept_for_long_serves_nothing_of_old)
 
 CASE(ring_forget, a_deleted_key_does_not_come_back_from_a_log)
 {
-    struct sim *sim = forgetful_with_logs(&STRICT, 3, 308);
+    struct sim *sim = ring_with_logs(&STRICT, 3, 308, &QUICK);
     uint32_t i;
 
     set_keys(sim, 0, 40, "v");
@@ -122,8 +97,7 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_from_a_log)
     SAYS_SOON(sim, 0, "DEL key:0 key:1 key:2", ":3\r\n");
     SAYS(sim, 1, "SET key:3 w3", "+OK\r\n");
     (void)sim_run_for(sim, 3 * MINUTE_MS);
-    cr_expect(eq(u64, tombstone_bytes(sim, 0), 0), "not waited for any more");
-    cr_expect(eq(u64, tombstone_bytes(sim, 1), 0));
+    cr_expect(tombstone_bytes(sim, 0) > 0);
     sim_start(sim, 2);
     is_equal(sim, 3);
     for (i = 0; i < 3; i++) {
@@ -134,11 +108,10 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_from_a_log)
     sim_free(sim);
 }
 
-/* How far the others have forgotten is in their logs, long after the segments
- * that said what was deleted have been cleaned. */
+/* The segments that said what was deleted have been compacted by then. */
 CASE(ring_forget, a_deleted_key_does_not_come_back_when_all_others_restarted)
 {
-    struct sim *sim = forgetful_with_logs(&SLOPPY, 3, 330);
+    struct sim *sim = ring_with_logs(&SLOPPY, 3, 330, &QUICK);
     uint32_t i;
 
     set_keys(sim, 0, 40, "v");
@@ -147,7 +120,7 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_when_all_others_restarted)
     (void)sim_run_for(sim, 5000);
     delete_keys(sim, 20);
     (void)sim_run_for(sim, 3 * MINUTE_MS);
-    cr_expect(eq(u64, tombstone_bytes(sim, 0), 0), "not waited for any more");
+    cr_expect(tombstone_bytes(sim, 0) > 0);
     for (i = 0; i < 2; i++)
         (void)sim_call(sim, i, "BGREWRITEAOF");
     (void)sim_run_for(sim, MINUTE_MS / 2);
@@ -162,26 +135,22 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_when_all_others_restarted)
     sim_free(sim);
 }
 
-/* Its slots have other owners when it comes back: it may hear that it was
- * forgotten before it hears of them. */
+/* Its slots have other owners when it comes back. */
 CASE(ring_forget, a_deleted_key_does_not_come_back_into_a_larger_ring)
 {
     struct sim_ring config = STRICT;
     struct sim *sim;
-    uint32_t i;
 
     config.started = 3;
     config.seeds = 3;
     sim = ring_of(&config, 4, 309);
-    for (i = 0; i < 3; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     set_keys(sim, 0, 40, "v");
     (void)sim_run_for(sim, ROUNDS_MS);
     sim_partition(sim, 4u, 11u);
     (void)sim_run_for(sim, 5000);
     delete_keys(sim, 40);
     (void)sim_run_for(sim, 3 * MINUTE_MS);
-    cr_expect(eq(u64, tombstone_bytes(sim, 0), 0));
+    cr_expect(tombstone_bytes(sim, 0) > 0);
     sim_start(sim, 3);
     (void)sim_run_for(sim, MINUTE_MS);
     sim_heal(sim);
@@ -190,35 +159,49 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_into_a_larger_ring)
     sim_free(sim);
 }
 
-/* Who has lost slots to the newcomer keeps its copies until all owners have
- * them; but not for one that is not waited for any more. */
-CASE(ring_forget, tombstones_go_where_a_newcomer_came_while_one_was_away)
+CASE(ring_forget, tombstones_go_once_the_absent_member_is_removed)
 {
-    struct sim_ring config = STRICT;
-    struct sim *sim;
-    uint32_t i;
+    struct sim *sim = ring_of(&SLOPPY, 4, 313);
+    char line[64];
 
-    config.started = 3;
-    config.seeds = 3;
-    sim = ring_of(&config, 4, 313);
-    for (i = 0; i < 3; i++)
-        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     set_keys(sim, 0, 40, "v");
-    (void)sim_run_for(sim, ROUNDS_MS);
-    sim_partition(sim, 4u, 11u);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY REMOVE %u",
+                   sim_ring_view(sim, 3)->self);
+    sim_crash(sim, 3, false);
     (void)sim_run_for(sim, 5000);
-    delete_keys(sim, 20);
-    sim_start(sim, 3);
-    (void)sim_run_for(sim, 5000);
-    SAYS(sim, 3, "CONFIG SET forget-after 60", "+OK\r\n");
-    (void)sim_run_for(sim, 4 * MINUTE_MS);
-    for (i = 0; i < 4; i++) {
-        if (i != 2)
-            cr_expect(eq(u64, tombstone_bytes(sim, i), 0), "node %u", i);
+    delete_keys(sim, 40);
+    (void)sim_run_for(sim, 2 * MINUTE_MS);
+    cr_expect(tombstone_bytes(sim, 0) > 0);
+    cr_assert(sim_call(sim, 0, line)[0] != '-');
+    (void)sim_run_for(sim, 2 * MINUTE_MS);
+    for (uint32_t i = 0; i < 3; i++)
+        cr_expect(eq(u64, tombstone_bytes(sim, i), 0), "node %u", i);
+    sim_free(sim);
+}
+
+/* The owners that lack the writes start first, and elect a primary. */
+CASE(ring_forget, a_ring_that_was_stopped_for_days_keeps_its_provisional_writes)
+{
+    enum { DAYS_MS = 2 * 24 * 60 * MINUTE_MS };
+    struct sim *sim = ring_with_logs(&SLOPPY, 5, 314, &QUICK);
+    uint32_t owners[3];
+
+    owners_of(sim, 5, "k", owners);
+    sim_crash(sim, owners[0], false);
+    sim_crash(sim, owners[1], false);
+    SAYS_SOON(sim, owners[2], "SET k v", "+OK\r\n");
+    for (uint32_t i = 0; i < 5; i++) {
+        if (sim_is_up(sim, i)) sim_exit(sim, i);
     }
-    sim_heal(sim);
-    is_equal(sim, 4);
-    SAYS(sim, 3, "DBSIZE", ":20\r\n");
+    (void)sim_run_for(sim, DAYS_MS);
+    sim_start(sim, owners[0]);
+    sim_start(sim, owners[1]);
+    (void)sim_run_for(sim, MINUTE_MS / 2);
+    for (uint32_t i = 0; i < 5; i++) {
+        if (!sim_is_up(sim, i)) sim_start(sim, i);
+    }
+    is_equal(sim, 5);
+    SAYS(sim, owners[0], "GET k", "$1\r\nv\r\n");
     sim_free(sim);
 }
 
@@ -227,7 +210,7 @@ static void
 one_restarts_while_another_is_away(const struct sim_ring *ring, uint64_t seed)
 {
     enum { KEYS = 200 };
-    struct sim *sim = forgetful(ring, 3, seed);
+    struct sim *sim = ring_of(ring, 3, seed);
 
     set_keys(sim, 0, KEYS, "v");
     (void)sim_run_for(sim, ROUNDS_MS);
@@ -235,7 +218,7 @@ one_restarts_while_another_is_away(const struct sim_ring *ring, uint64_t seed)
     (void)sim_run_for(sim, 5000);
     delete_keys(sim, KEYS);
     (void)sim_run_for(sim, 3 * MINUTE_MS);
-    cr_expect(eq(u64, tombstone_bytes(sim, 0), 0));
+    cr_expect(tombstone_bytes(sim, 0) > 0);
     sim_crash(sim, 0, false);
     (void)sim_run_for(sim, 1000);
     sim_start(sim, 0);
@@ -270,7 +253,7 @@ CASE(ring_forget, a_copy_kept_for_others_is_let_go_after_a_restart)
 
     config.started = 3;
     config.seeds = 3;
-    sim = forgetful_with_logs(&config, 4, 310);
+    sim = ring_with_logs(&config, 4, 310, &QUICK);
     set_keys(sim, 0, 40, "v");
     (void)sim_run_for(sim, ROUNDS_MS);
     sim_crash(sim, 0, false);
@@ -293,7 +276,7 @@ CASE(ring_forget, a_copy_kept_for_others_is_let_go_after_a_restart)
 
 CASE(ring_forget, who_comes_back_in_time_brings_what_it_has)
 {
-    struct sim *sim = forgetful(&SLOPPY, 3, 302);
+    struct sim *sim = ring_of(&SLOPPY, 3, 302);
     uint32_t i;
 
     for (i = 0; i < 3; i++)
@@ -345,16 +328,14 @@ CASE(ring_forget, who_lost_slots_while_it_was_away_brings_what_it_has)
     sim_free(sim);
 }
 
-/* The price: of a slot in which something was deleted meanwhile, what those
- * that were away have alone is taken for deleted, too, even if it was
- * acknowledged (sloppy mode: with a stand-in). What they wrote after the
- * others' last comparison is newer, and stays. */
-FULL_CASE(ring_forget,
-          what_they_alone_have_is_forgotten_where_keys_were_deleted)
+/* forget-after is accepted, and has no effect. */
+FULL_CASE(ring_forget, what_they_alone_have_stays_where_keys_were_deleted)
 {
-    struct sim *sim = forgetful(&SLOPPY, 5, 303);
+    struct sim *sim = ring_of(&SLOPPY, 5, 303);
     uint32_t owners[3], away, two, i;
 
+    for (i = 0; i < 5; i++)
+        SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     owners_of(sim, 5, "{k}", owners);
     two = 1u << owners[0] | 1u << owners[1];
     for (i = 0; i < 5; i++) {
@@ -373,7 +354,7 @@ FULL_CASE(ring_forget,
     is_equal(sim, 5);
     for (i = 0; i < 5; i++) {
         SAYS(sim, i, "GET {k}", "$-1\r\n");
-        SAYS(sim, i, "GET {k}alone", "$-1\r\n");
+        SAYS(sim, i, "GET {k}alone", "$1\r\nx\r\n");
         SAYS(sim, i, "GET {k}late", "$1\r\nx\r\n");
     }
     sim_free(sim);
@@ -382,7 +363,7 @@ FULL_CASE(ring_forget,
 FULL_CASE(ring_forget,
           a_stand_in_that_was_away_for_long_hands_over_nothing_deleted)
 {
-    struct sim *sim = forgetful(&SLOPPY, 5, 304);
+    struct sim *sim = ring_of(&SLOPPY, 5, 304);
     uint32_t owners[3], last, others, i;
 
     owners_of(sim, 5, "k", owners);
@@ -398,8 +379,6 @@ FULL_CASE(ring_forget,
     sim_partition(sim, others, 31u & ~others);
     SAYS_SOON(sim, owners[0], "DEL k {k}n", ":2\r\n");
     (void)sim_run_for(sim, 4 * MINUTE_MS);
-    for (i = 0; i < 3; i++)
-        cr_expect(eq(u64, tombstone_bytes(sim, owners[i]), 0));
     SAYS(sim, owners[0], "INCR {k}n", ":1\r\n"); /* begun anew */
     sim_heal(sim);
     is_equal(sim, 5);
@@ -410,7 +389,6 @@ FULL_CASE(ring_forget,
     sim_free(sim);
 }
 
-/* Two parts of a ring never forget each other: more than half must agree. */
 CASE(ring_forget, of_two_owners_none_forgets_the_other)
 {
     struct sim_ring config = STRICT;
@@ -419,7 +397,7 @@ CASE(ring_forget, of_two_owners_none_forgets_the_other)
 
     config.replicas = 2;
     config.write_quorum = 2;
-    sim = forgetful(&config, 4, 305);
+    sim = ring_of(&config, 4, 305);
     set_keys(sim, 0, 40, "v");
     (void)sim_run_for(sim, ROUNDS_MS);
     sim_partition(sim, 3u, 12u);

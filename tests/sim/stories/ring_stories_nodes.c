@@ -141,9 +141,6 @@ FULL_CASE(ring_nodes, two_and_three_apart_for_long_lose_nothing)
     uint32_t i;
 
     sim = ring_of(&config, 5, 204);
-    for (i = 0; i < 5; i++) {
-        (void)sim_call(sim, i, "CONFIG SET forget-after 60");
-    }
     set_keys(sim, 0, 60, "v");
     sim_partition(sim, 3u, 28u);
     (void)sim_run_for(sim, 10 * MINUTE_MS);

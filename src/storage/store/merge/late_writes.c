@@ -209,7 +209,7 @@ join_late(struct store *store, const struct cell *cell, struct stamp since,
 }
 
 /* Receipts end at the horizon, but a restarted holder delivers older writes
- * too. They have committed or outlasted forget-after. */
+ * too. They have committed. */
 static bool
 is_below_horizon(const struct store *store, const struct cell *cell,
                  struct stamp since)

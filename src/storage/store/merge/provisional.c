@@ -225,7 +225,7 @@ store_follow_settings(struct store *like, const struct store *store)
     (void)tree_sweep(&like->pool, SWEEP_NODES);
 }
 
-/* The horizon passes a sender only if the ring has stopped waiting for it. */
+/* The horizon passes a sender that has restarted, or has been removed. */
 static bool
 may_be_outdated(const struct store *store, const struct cell *cell,
                 struct stamp since)
@@ -271,9 +271,9 @@ cell_newest(const struct cell *cell)
 /* The copies of an upgrade are committed writes of any age. */
 bool
 cell_give_up(struct store *store, const struct cell *cell, struct stamp since,
-             struct stamp horizon)
+             struct stamp through)
 {
-    if (since.bits == SINCE_EVER.bits || cell_newest(cell).bits > horizon.bits)
+    if (since.bits == SINCE_EVER.bits || cell_newest(cell).bits > through.bits)
         return false;
     store->ring->conflicts++;
     return true;

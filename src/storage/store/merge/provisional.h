@@ -56,9 +56,9 @@ WARN_UNUSED bool cell_join_at_primary(struct store *store,
                                       const struct cell *cell,
                                       struct stamp since, int64_t wall_ms);
 /* Call it when that has failed. Return true, and count a conflict, if the cell
- * is to be dropped, because the ring waits for no write up to `horizon`. */
+ * is to be dropped, because it is not later than `through`. */
 bool cell_give_up(struct store *store, const struct cell *cell,
-                  struct stamp since, struct stamp horizon);
+                  struct stamp since, struct stamp through);
 
 /* Housekeeping for a store from store_new_like(): follow the original's pinned
  * databases and conflict policy, and free deleted collections. Unlocked. */

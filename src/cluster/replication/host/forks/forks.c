@@ -182,6 +182,24 @@ has_all_slots(const struct local_set *local, struct bytes cells)
     return true;
 }
 
+/* A cell that can never merge would block its sender's deliveries for ever. Its
+ * age proves nothing, since the ring may have been stopped. So it goes only
+ * after joins have kept failing for minutes. */
+static bool
+gives_up(struct sets *sets, const struct cell *cell, struct stamp since)
+{
+    enum { PAUSE_MS = 60 * 1000, PATIENCE_MS = 5 * 60 * 1000 };
+    struct sloppy *sloppy = &sets->sloppy;
+    int64_t now_ms = sets->time.now_ms;
+
+    if (now_ms >= sloppy->failing_until_ms) sloppy->failing_since_ms = now_ms;
+    sloppy->failing_until_ms = now_ms + PAUSE_MS;
+    return now_ms - sloppy->failing_since_ms >= PATIENCE_MS &&
+           cell_give_up(
+               sets->config.store, cell, since,
+               stamp_next(STAMP_NEVER, sets_stamp_ms(sets) - PATIENCE_MS, 0));
+}
+
 /* Join one cell into the keys, and add the result to `entry` unless that is
  * NULL. */
 static bool
@@ -201,9 +219,7 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     tombstones = store_tombstone_digest(store, slot);
     is_joined = (entry != NULL ? cell_join_at_primary : cell_join)(
         store, cell, since, sets->time.wall_ms);
-    if (!is_joined && entry != NULL)
-        is_joined =
-            cell_give_up(store, cell, since, sets->sloppy.limits.horizon);
+    if (!is_joined && entry != NULL) is_joined = gives_up(sets, cell, since);
     has_changed = digest != store_digest(store, slot) ||
                   tombstones != store_tombstone_digest(store, slot);
     /* Clients that track the key may not have heard of the write itself. */

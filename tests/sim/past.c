@@ -180,8 +180,22 @@ write_keys(struct history_run *run, uint32_t node)
     }
 }
 
-/* Reset the first counter on one side of a partition, and write on both. The
- * reset may erase the other side's increments too (consistency.md). */
+/* Return true if the node finds a primary for the first counter. */
+static bool
+has_quorum(const struct history_run *run, uint32_t node)
+{
+    struct sim *sim = run->past.sim;
+    char name[LINE_BYTES];
+
+    (void)snprintf(name, sizeof(name), "%s0", run->prefix);
+    return sets_is_ordered(
+        sim_sets(sim, node),
+        store_key(sim_store(sim, node), 0, bytes_str(name)).slot);
+}
+
+/* Reset the first counter on one side of a partition, and write on both. If
+ * the other side's later increments have a quorum, they may beat the reset, and
+ * none of them is lost. Without one, they may be (consistency.md). */
 static void
 reset_and_write(struct history_run *run, uint32_t one, uint32_t other)
 {
@@ -190,12 +204,17 @@ reset_and_write(struct history_run *run, uint32_t one, uint32_t other)
                             ? call_on_counter(run, one, "SET", 0, "0")
                             : call_on_counter(run, one, "DEL", 0, "");
     bool is_reset = reply[0] == '+' || strcmp(reply, ":1\r\n") == 0;
+    struct sum before = *sum;
     int64_t kept;
 
     if (is_reset) *sum = (struct sum){0};
     write_keys(run, one);
     kept = is_reset ? sum->acknowledged : 0;
+    if (is_reset) sum->unknown += before.acknowledged + before.unknown;
+    before = *sum;
     write_keys(run, other);
+    if (has_quorum(run, other) && !has_quorum(run, one))
+        kept += sum->acknowledged - before.acknowledged;
     *sum = (struct sum){kept, sum->acknowledged + sum->unknown - kept};
 }
 

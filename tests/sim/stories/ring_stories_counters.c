@@ -358,6 +358,36 @@ CASE(ring_counters, increments_follow_a_del_on_a_fork)
     reset_on_fork(342, "DEL n", ":1\r\n", "$2\r\n21\r\n");
 }
 
+/* The primary's share is older than the reset, and grows after it. */
+CASE(ring_counters, an_older_reset_loses_to_later_increments)
+{
+    static const char *const resets[] = {"SET n 0", "SET n text EX 1000",
+                                         "DEL n", "FLUSHALL"};
+
+    for (size_t i = 0; i < ARRAY_LEN(resets); i++) {
+        struct sim *sim = ring_of(&SLOPPY, NODES, 349);
+        uint32_t owners[3];
+
+        for (uint32_t node = 0; node < NODES; node++)
+            SAYS(sim, node, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+        owners_of(sim, NODES, "n", owners);
+        SAYS(sim, 0, "INCRBY n 5", ":5\r\n");
+        SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
+        SAYS(sim, 0, "SET {n}other v", "+OK\r\n");
+        fork_at(sim, owners, owners[2]);
+        cr_assert(sim_call(sim, owners[2], resets[i])[0] != '-', "%s",
+                  resets[i]);
+        (void)sim_run_for(sim, 2000);
+        increments(sim, owners[0], "n", 10);
+        heals_to(sim, "$2\r\n15\r\n");
+        has_ttl(sim, NODES);
+        SAYS(sim, 0, "INCR n", ":16\r\n");
+        SAYS(sim, 0, "EXISTS {n}other",
+             strcmp(resets[i], "FLUSHALL") == 0 ? ":0\r\n" : ":1\r\n");
+        sim_free(sim);
+    }
+}
+
 /* Keep the horizon from passing the ring's upgrade (store/folding.c). */
 static void
 assume_recent_upgrade(struct sim *sim, uint32_t nodes)

@@ -11,6 +11,7 @@
 #include "storage/store/lookup.h"
 #include "storage/store/merge/join.h"
 #include "storage/store/merge/provisional.h"
+#include "storage/store/merge/resets.h"
 #include "storage/store/merge/sibling_set.h"
 #include "storage/store/observer.h"
 #include "storage/store/tombstone.h"
@@ -387,6 +388,7 @@ cell_join_at_primary(struct store *store, const struct cell *cell,
     if (since.bits == SINCE_EVER.bits || cell->record.kind == RECORD_FLOOR)
         return cell_join(store, cell, since, wall_ms);
     watch_note_late_write(store, &cell->key);
+    if (!resets_spare_key(store, cell, wall_ms)) return false;
     if (cell->record.kind == RECORD_VALUE &&
         store->ring->slots[slot].shed.bits > store_forgotten(store, slot).bits)
         return join_stripped(store, *cell, since, wall_ms);

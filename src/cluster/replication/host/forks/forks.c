@@ -14,6 +14,7 @@
 #include "cluster/replication/repair/changes.h"
 #include "storage/store/eviction/policy.h"
 #include "storage/store/merge/receipts.h"
+#include "storage/store/merge/resets.h"
 #include "storage/store/merge/traces.h"
 #include "storage/store/moving.h"
 
@@ -241,6 +242,39 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     return is_joined;
 }
 
+/* Add the keys of these hashes to `entry`, unless that is NULL. */
+static void
+put_keys(struct local_set *local, uint32_t slot, const struct buf *changed,
+         struct buf *entry)
+{
+    const uint64_t *hashes = (const void *)changed->data;
+
+    for (size_t i = 0; entry != NULL && i < changed->used / sizeof(*hashes);
+         i++)
+        local->is_damaged |=
+            !changes_put_key(entry, local->sets->config.store, slot, hashes[i]);
+}
+
+/* Followers must get the counters that outlive a flush before its floor. */
+static bool
+join_flush(struct local_set *local, const struct cell *floor,
+           struct stamp since, struct buf *entry)
+{
+    struct store *store = local->sets->config.store;
+    struct buf changed = {0};
+    bool is_ok = true;
+
+    if (entry != NULL && since.bits != SINCE_EVER.bits) {
+        store_lock(store, floor->key.slot);
+        is_ok = resets_spare_slot(store, &floor->record,
+                                  local->sets->time.wall_ms, &changed);
+        put_keys(local, floor->key.slot, &changed, entry);
+        store_unlock(store, floor->key.slot);
+        buf_deinit(&changed);
+    }
+    return is_ok && join_cell(local, floor, since, entry);
+}
+
 /* evicted-through then keeps out late copies of the older writes. */
 static void
 put_marker(struct local_set *local, const struct record *floor,
@@ -248,16 +282,12 @@ put_marker(struct local_set *local, const struct record *floor,
 {
     struct store *store = local->sets->config.store;
     struct buf changed = {0};
-    const uint64_t *hashes;
 
     store_lock(store, floor->slot);
     traces_put_marker(store, store, floor, since, local->sets->time.wall_ms,
                       &changed);
     store_raise_evicted(store, floor->slot, floor->stamp);
-    hashes = (const void *)changed.data;
-    for (size_t i = 0; entry != NULL && i < changed.used / sizeof(*hashes); i++)
-        local->is_damaged |=
-            !changes_put_key(entry, store, floor->slot, hashes[i]);
+    put_keys(local, floor->slot, &changed, entry);
     if (entry != NULL) changes_put_stamps(entry, store, floor->slot);
     store_unlock(store, floor->slot);
     buf_deinit(&changed);
@@ -310,9 +340,13 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
             cell_write(locked, cell.oldest, &cell.record);
             continue;
         }
-        is_joined &= traces_is_floor(&cell.record)
-                         ? join_evictions(local, &cell, message->since, entry)
-                         : join_cell(local, &cell, message->since, entry);
+        if (traces_is_floor(&cell.record)) {
+            is_joined &= join_evictions(local, &cell, message->since, entry);
+        } else if (cell.record.kind == RECORD_FLOOR) {
+            is_joined &= join_flush(local, &cell, message->since, entry);
+        } else {
+            is_joined &= join_cell(local, &cell, message->since, entry);
+        }
     }
     if (entry != NULL && entry->used > 1)
         (void)local_set_append(local, NULL, bytes_of(NULL, 0),

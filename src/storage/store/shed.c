@@ -1,5 +1,6 @@
 #include "storage/store/shed.h"
 
+#include "storage/store/eviction/measure.h"
 #include "storage/store/merge/receipts.h"
 #include "storage/store/observer.h"
 #include "storage/store/state.h"
@@ -12,10 +13,35 @@ shed_set_plan(struct store *store, const struct shed_plan *plan)
     ASSERT(plan->hooks != NULL && plan->deleted.bits <= plan->expired.bits);
     shedding->is_urgent = plan->is_urgent;
     shedding->hooks = plan->hooks;
+    shedding->lent_bytes = plan->lent_bytes;
     shedding->spares_nothing = plan->spares_nothing;
     shedding->stops_shields = plan->stops_shields;
     shedding->expired = plan->expired.bits;
     shedding->deleted = plan->deleted.bits;
+}
+
+uint64_t
+shed_lent_bytes(const struct store *store)
+{
+    const struct ring *ring = store->ring;
+
+    return ring != NULL ? min_u64(ring->shedding.lent_bytes,
+                                  (uint64_t)ring->tombstone_bytes)
+                        : 0;
+}
+
+/* They cannot be shed, so they exceed their share only while memory is ample.
+ */
+bool
+shed_has_many_shields(const struct store *store, uint64_t max_bytes)
+{
+    enum { SHARE = 25, AMPLE_SHARE = 4 }; /* of maxmemory */
+    uint64_t bytes = (uint64_t)store->pool.shield_bytes;
+
+    return max_bytes > 0 && bytes > max_bytes / SHARE &&
+           (bytes > max_bytes / AMPLE_SHARE ||
+            (uint64_t)used_bytes(store) >
+                max_bytes / 2 + shed_lent_bytes(store));
 }
 
 /* The plan follows a tick, which a pipeline of first shields outruns. Further
@@ -23,10 +49,9 @@ shed_set_plan(struct store *store, const struct shed_plan *plan)
 bool
 shed_stops_shields(const struct store *store, bool is_first)
 {
-    int64_t budget = (int64_t)(store->evictor.goal_bytes / SHED_SHIELDS_SHARE);
-
     return store->ring->shedding.stops_shields ||
-           (is_first && budget > 0 && store->pool.shield_bytes > budget);
+           (is_first &&
+            shed_has_many_shields(store, store->evictor.goal_bytes));
 }
 
 struct shed_stats

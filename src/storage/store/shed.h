@@ -22,6 +22,7 @@ struct shed_hooks {
 struct shed_plan {
     const struct shed_hooks *hooks; /* borrowed */
     struct stamp expired, deleted;  /* shed such keys up to these stamps */
+    uint64_t lent_bytes;            /* see shed_lent_bytes() */
     bool is_urgent; /* look at the spared tombstones in every lap */
     bool spares_nothing;
     bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
@@ -31,8 +32,13 @@ struct shed_plan {
  * writes no receipts. Thread-safe. */
 void shed_set_plan(struct store *store, const struct shed_plan *plan);
 
-enum { SHED_SHIELDS_SHARE = 25 }; /* of maxmemory */
+/* Return the free memory that tombstones have borrowed beyond their budget. It
+ * still counts as free, because they are shed when keys need it. Thread-safe.
+ */
+uint64_t shed_lent_bytes(const struct store *store);
 
+/* Return true if element stamps are over their budget. Thread-safe. */
+bool shed_has_many_shields(const struct store *store, uint64_t max_bytes);
 /* Return true if the plan says so, or if a map's first shield would find this
  * store's over budget. */
 bool shed_stops_shields(const struct store *store, bool is_first);

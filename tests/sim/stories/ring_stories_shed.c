@@ -2,7 +2,9 @@
  * Tombstones and element stamps while W nodes are silent. shed_swarm.c has the
  * common cases.
  */
+#include "sim/squeeze.h"
 #include "sim/stories/story.h"
+#include "storage/store/eviction/policy.h"
 #include "storage/store/moving.h"
 #include "storage/store/replicate.h"
 #include "storage/store/shed.h"
@@ -79,8 +81,8 @@ stats_of(const struct split *s)
 
 /* Run a command on long names that take this percentage of maxmemory. */
 static void
-repeat(const struct split *s, uint32_t node, const char *before,
-       const char *after, uint32_t percent)
+run_on_names(const struct split *s, uint32_t node, const char *before,
+             const char *after, uint32_t percent)
 {
     static char line[NAME_BYTES + 100];
 
@@ -89,7 +91,15 @@ repeat(const struct split *s, uint32_t node, const char *before,
                        after);
         cr_assert(sim_call(s->sim, node, line)[0] != '-');
     }
-    (void)sim_run_for(s->sim, 2500);
+}
+
+/* The same, and then the memory runs short. */
+static void
+repeat(const struct split *s, uint32_t node, const char *before,
+       const char *after, uint32_t percent)
+{
+    run_on_names(s, node, before, after, percent);
+    squeeze_memory(s->sim, NODES, MAX_BYTES, 4000);
 }
 
 static void
@@ -98,6 +108,62 @@ churn(const struct split *s)
     repeat(s, s->near, "SET {k}churn", "x", 12);
     repeat(s, s->near, "DEL {k}churn", "", 12);
     cr_assert(stats_of(s).shed_count > 0);
+}
+
+CASE(ring_shed, no_delete_is_undone_while_memory_is_free)
+{
+    struct split s = start(15, NULL);
+
+    limit_stores(&s, POLICY_NOEVICTION);
+    SAYS(s.sim, s.near, "HSET {k}hash stays x f x", ":2\r\n");
+    isolate(&s, s.far, s.stand_in);
+    SAYS_SOON(s.sim, s.far, "SET {k} older", OK);
+    SAYS(s.sim, s.far, "HSET {k}hash f older", ":0\r\n");
+    (void)sim_run_for(s.sim, 1000);
+    SAYS(s.sim, s.near, "DEL {k}", ":0\r\n");
+    SAYS(s.sim, s.near, "SADD {k}large x", ":1\r\n");
+    run_on_names(&s, s.near, "SREM {k}large ", "", 6);
+    run_on_names(&s, s.near, "DEL {k}churn", "", 50);
+    (void)sim_run_for(s.sim, 5000);
+    SAYS(s.sim, s.near, "HDEL {k}hash f", ":1\r\n");
+    cr_expect(stats_of(&s).dead_bytes > MAX_BYTES / 3);
+    heal(&s);
+    SAYS(s.sim, s.near, "GET {k}", NIL);
+    SAYS(s.sim, s.near, "HGET {k}hash f", NIL);
+    sim_free(s.sim);
+}
+
+/* The keys need nearly all the memory that the tombstones have. */
+static void
+fill_after_deleting(enum store_policy policy)
+{
+    struct split s = start(16, NULL);
+    char keys[16];
+
+    limit_stores(&s, policy);
+    isolate(&s, s.far, s.stand_in);
+    run_on_names(&s, s.near, "DEL {k}churn", "", 60);
+    (void)sim_run_for(s.sim, 5000);
+    cr_assert(eq(u64, stats_of(&s).shed_count, 0));
+    cr_expect(policy_unevictable_bytes(sim_store(s.sim, s.near)) <
+              MAX_BYTES / 4);
+    run_on_names(&s, s.near, "SET {k}", "x", 60);
+    cr_expect(stats_of(&s).shed_count > 0);
+    heal(&s);
+    (void)snprintf(keys, sizeof(keys), ":%d\r\n",
+                   MAX_BYTES / 100 * 60 / NAME_BYTES);
+    SAYS(s.sim, s.near, "DBSIZE", keys);
+    sim_free(s.sim);
+}
+
+CASE(ring_shed, tombstones_go_before_a_write_is_refused)
+{
+    fill_after_deleting(POLICY_NOEVICTION);
+}
+
+CASE(ring_shed, tombstones_go_before_a_key_is_evicted)
+{
+    fill_after_deleting(POLICY_ALLKEYS_LRU);
 }
 
 CASE(ring_shed, expired_keys_go_before_deletions)

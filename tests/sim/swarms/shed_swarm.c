@@ -1,7 +1,7 @@
 /*
  * Two nodes are cut off for minutes, while the others exceed their budgets for
- * tombstones and element stamps. Both sides write. The README lists the
- * oracles.
+ * tombstones and element stamps. Both sides write. In a quarter of the seeds
+ * memory stays free, and no write may be late. The README lists the oracles.
  *
  *   1. The two nodes write the REDELIVERED keys. Only one delivers them.
  *   2. They write the UNTOUCHED and CONTESTED keys.
@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "sim/check.h"
 #include "sim/past.h"
+#include "sim/squeeze.h"
 #include "storage/store/shed.h"
 #include "support/plain.h"
 
@@ -75,7 +76,7 @@ struct world {
     struct verdict verdict;
     uint32_t nodes, cut[2], minority, majority, client;
     enum store_policy policy;
-    bool has_log, is_cache;
+    bool has_log, is_cache, has_room;
     uint32_t tags[TAGS], churned;
     struct key keys[KEYS];
 };
@@ -238,15 +239,20 @@ static void
 churn(struct world *world)
 {
     for (uint32_t i = 0;
-         i < MAX_BYTES / 5 / NAME_BYTES && world->verdict.count == 0; i++)
+         i < MAX_BYTES / (world->has_room ? 12 : 5) / NAME_BYTES &&
+         world->verdict.count == 0;
+         i++)
         churn_once(world);
-    (void)sim_run_for(world->sim, 2000);
+    if (world->has_room) return;
+    squeeze_memory(world->sim, world->nodes, MAX_BYTES, 4000);
     for (uint32_t node = 0; node < world->nodes; node++) {
         struct store_stats stats;
 
         if (!(world->majority >> node & 1)) continue;
         store_stats(sim_store(world->sim, node), &stats);
-        if (stats.object_bytes > MAX_BYTES / 10)
+        if (stats.object_bytes >
+            MAX_BYTES / 10 +
+                shed_stats(sim_store(world->sim, node)).shield_bytes)
             verdict_add(&world->verdict,
                         "node %u keeps %llu bytes of dead data", node,
                         (unsigned long long)stats.object_bytes);
@@ -309,6 +315,9 @@ check_keys(struct world *world)
         if (key->role == REDELIVERED) {
             verdict_add(&world->verdict, "a redelivery changed %s to %s",
                         key->name, reply);
+        } else if (world->has_room) {
+            verdict_add(&world->verdict, "%s is %s, although memory was free",
+                        key->name, reply);
         } else if (world->is_cache && strcmp(reply, NIL) == 0) {
             evicted++;
         } else if (key->role == UNTOUCHED || strcmp(reply, NIL) == 0) {
@@ -328,7 +337,7 @@ check_keys(struct world *world)
     }
     if (counted_evicted < evicted || counted_kept < undone)
         verdict_add(&world->verdict, "some late writes were not counted");
-    if (counted_evicted + counted_kept == 0)
+    if (!world->has_room && counted_evicted + counted_kept == 0)
         verdict_add(&world->verdict, "no write was late");
 }
 
@@ -368,6 +377,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
 
     world.policy = policies[seed % ARRAY_LEN(policies)];
     world.is_cache = world.policy == POLICY_ALLKEYS_LRU;
+    world.has_room = seed / 2 % 4 == 1;
     world.nodes = 4 + roll(&world, 3);
     world.sim =
         sim_new(&(struct sim_config){.seed = seed,

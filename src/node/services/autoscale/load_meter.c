@@ -11,6 +11,7 @@
 #include "storage/store/compression/compression.h"
 #include "storage/store/eviction/policy.h"
 #include "storage/store/eviction/pressure.h"
+#include "storage/store/shed.h"
 #include "storage/store/tier.h"
 
 #include <math.h>
@@ -170,7 +171,8 @@ load_meter_memory(const struct cmd_shared *shared)
     struct store_stats stats;
 
     store_stats(store, &stats);
-    data -= (int64_t)(stats.heap_bytes - stats.object_bytes);
+    data -= (int64_t)(stats.heap_bytes - stats.object_bytes +
+                      shed_lent_bytes(store));
     if (room < 1) room = 1;
     return (struct crowding_memory){
         .held_bytes = (data > 0 ? (uint64_t)data : 0) + store_disk_bytes(store),
@@ -197,6 +199,7 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
     if (shared->holds_limit) gauges[GAUGE_FLAGS] |= FLAG_HOLDS_LIMIT;
     if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     store_stats(store, &stats);
+    stats.object_bytes -= min_u64(stats.object_bytes, shed_lent_bytes(store));
     gauges[GAUGE_HELD] = memory.held_bytes;
     gauges[GAUGE_ROOM] = memory.room_bytes;
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;

@@ -5,6 +5,7 @@
 #include "storage/store/eviction/policy.h"
 
 #include "storage/store/eviction/candidates.h"
+#include "storage/store/shed.h"
 
 uint64_t
 policy_protected_bytes(const struct store *store)
@@ -24,6 +25,7 @@ policy_protected_bytes(const struct store *store)
     }
     if (evictable >= keys) return 0;
     store_stats(store, &stats);
+    stats.object_bytes -= min_u64(stats.object_bytes, shed_lent_bytes(store));
     /* A pass can take minutes. A node that has evicted all it can needs none.
      */
     if (evictable > 0 || candidates_are_stale(store))
@@ -50,6 +52,8 @@ policy_unevictable_bytes(const struct store *store)
     kept = policy_evicts_some(store) ? policy_protected_bytes(store)
                                      : stats.object_bytes + stats.table_bytes;
     if (kept == 0) return 0;
+    if (!policy_evicts_some(store))
+        kept -= min_u64(kept, shed_lent_bytes(store));
     return kept + stats.used_bytes -
            min_u64(stats.used_bytes, stats.heap_bytes + stats.table_bytes);
 }

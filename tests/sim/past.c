@@ -211,6 +211,7 @@ reset_and_write(struct history_run *run, uint32_t one, uint32_t other)
     write_keys(run, one);
     kept = is_reset ? sum->acknowledged : 0;
     if (is_reset) sum->unknown += before.acknowledged + before.unknown;
+    (void)sim_run_for(run->past.sim, 1000); /* more than the clocks differ */
     before = *sum;
     write_keys(run, other);
     if (has_quorum(run, other) && !has_quorum(run, one))

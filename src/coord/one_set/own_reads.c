@@ -1,5 +1,6 @@
 #include "coord/one_set/own_reads.h"
 
+#include "cluster/replication/host/forks/held_writes.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
@@ -51,13 +52,27 @@ own_reads_note_answer(struct coord *coord, const struct op *op, uint32_t node,
 }
 
 /* A write in doubt must get its verdict. A phase may hold the locks that a
- * delivery waits for, so its transaction has waited before it began. Another
- * node checks its own reads, and its writes before it numbers them. */
+ * delivery waits for, so its transaction has waited before it began. */
 static bool
 is_exempt(const struct op *op)
 {
-    return (op->asker.hops > 0 && (!op->is_write || op->set.is_foreign)) ||
-           op_has(op, OP_HAS_RUN) || op_is_branch(op) || op_is_batch(op);
+    return op_has(op, OP_HAS_RUN) || op_is_branch(op) || op_is_batch(op);
+}
+
+/* Another node checks its own reads, and its writes before it numbers them. But
+ * it may not have known yet that the outage has ended. */
+static bool
+guest_must_wait(struct coord *coord, const struct store_key *keys,
+                uint32_t count)
+{
+    struct sets *sets = coord->ordered.sets;
+    bool must_wait = false;
+
+    waiting_lock(coord);
+    for (uint32_t i = 0; i < count; i++)
+        must_wait |= held_writes_are_awaited(sets, keys[i].slot);
+    sets_leave(sets);
+    return must_wait;
 }
 
 bool
@@ -69,6 +84,8 @@ own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
     struct quorum quorum;
 
     if (is_exempt(op)) return false;
+    if (op->asker.hops > 0 && (!op->is_write || op->set.is_foreign))
+        return guest_must_wait(coord, keys, count);
     place = own_reads_locate(coord, keys, count);
     if (place == OWN_WRITES_PENDING) return true;
     /* A read that needs a quorum never shows provisional writes. A write that

@@ -75,7 +75,7 @@ CASE(ring_counters, one_begun_anew_after_its_expiry_stays)
 CASE(ring_counters, an_old_amount_does_not_come_back_with_who_was_away_for_long)
 {
     struct sim *sim = ring_of(&STRICT, 3, 331);
-    uint32_t i, round;
+    uint32_t round;
 
     call_each(sim, "INCRBY n%u 100", ":100\r\n");
     (void)sim_run_for(sim, ROUNDS_MS);
@@ -365,22 +365,22 @@ CASE(ring_counters, an_older_reset_loses_to_later_increments)
                                          "DEL n", "FLUSHALL"};
 
     for (size_t i = 0; i < ARRAY_LEN(resets); i++) {
-        struct sim *sim = ring_of(&SLOPPY, NODES, 349);
-        uint32_t owners[3];
+        struct sim *sim = ring_of(&SLOPPY, 3, 349);
+        uint32_t primary = primary_of(sim, 0, 3, "n"), lone = (primary + 1) % 3;
 
-        for (uint32_t node = 0; node < NODES; node++)
+        for (uint32_t node = 0; node < 3; node++)
             SAYS(sim, node, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
-        owners_of(sim, NODES, "n", owners);
         SAYS(sim, 0, "INCRBY n 5", ":5\r\n");
         SAYS(sim, 0, "EXPIREAT n 4000000000", ":1\r\n");
         SAYS(sim, 0, "SET {n}other v", "+OK\r\n");
-        fork_at(sim, owners, owners[2]);
-        cr_assert(sim_call(sim, owners[2], resets[i])[0] != '-', "%s",
-                  resets[i]);
+        sim_partition(sim, 1u << lone, 7u & ~(1u << lone));
+        (void)sim_run_for(sim, FORK_MS);
+        cr_assert(sim_call(sim, lone, resets[i])[0] != '-', "%s", resets[i]);
         (void)sim_run_for(sim, 2000);
-        increments(sim, owners[0], "n", 10);
-        heals_to(sim, "$2\r\n15\r\n");
-        has_ttl(sim, NODES);
+        increments(sim, primary, "n", 10);
+        sim_heal(sim);
+        is_equal(sim, 3);
+        has_ttl(sim, 3);
         SAYS(sim, 0, "INCR n", ":16\r\n");
         SAYS(sim, 0, "EXISTS {n}other",
              strcmp(resets[i], "FLUSHALL") == 0 ? ":0\r\n" : ":1\r\n");

@@ -2,6 +2,7 @@
  * Stories of nodes that are away for long: what was deleted meanwhile stays
  * deleted, and what they wrote arrives.
  */
+#include "sim/squeeze.h"
 #include "sim/stories/story.h"
 
 #include <stdio.h>
@@ -562,6 +563,7 @@ CASE(ring_forget, a_cache_evicts_a_write_older_than_a_shed_deletion)
     (void)sim_run_for(sim, 1000);
     SAYS_SOON(sim, owners[0], "DEL {k}", ":1\r\n");
     churn(sim, owners[0]);
+    squeeze_memory(sim, 4, 16 << 20, 4000);
     cr_expect(tombstone_bytes(sim, owners[0]) <= BUDGET_BYTES);
     sim_heal(sim);
     is_equal(sim, 4);

@@ -1,7 +1,7 @@
 /* A client sees its own provisional writes when a lost quorum returns. */
 #include "sim/stories/outage_scene.h"
 
-#include "cluster/replication/host/sets.h"
+#include "cluster/replication/host/state.h"
 
 #include <stdio.h>
 
@@ -91,6 +91,56 @@ CASE(ring_outages, a_node_reads_its_own_writes_when_the_quorum_returns)
                         "$3\r\nnew\r\n");
         reads_own_write(is_at_owner, "FLUSHALL", "EXISTS k", ":0\r\n");
     }
+}
+
+/* The write is last in a long delivery. Another node than the writer's uses it
+ * as soon as it finds the primary. */
+static void
+uses_write_of_outage(bool is_freeze, bool is_at_returner)
+{
+    struct scene scene = scene_of(&SLOPPY, 830);
+    struct sim *sim = scene.sim;
+    uint32_t node = is_at_returner ? scene.follower : scene.others[0];
+    int64_t end_ms = sim_now_ms(sim) + 2 * LONG_MS;
+    char key[16], line[32];
+
+    if (is_freeze) {
+        sim_pause(sim, scene.primary, end_ms);
+        sim_pause(sim, scene.follower, end_ms);
+        (void)sim_run_for(sim, LONG_MS);
+    } else {
+        cut_for(&scene, LONG_MS);
+    }
+    delay_delivery(&scene, key);
+    (void)snprintf(line, sizeof(line), "SET %s new", key);
+    SAYS(sim, scene.others[1], line, "+OK\r\n");
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (scene.away >> from & 1) continue;
+        sim_slow(sim, from, scene.primary, 40);
+        sim_slow(sim, from, scene.follower, 40);
+    }
+    (void)sim_run_for(sim, end_ms + 5 - sim_now_ms(sim));
+    if (!is_freeze) sim_heal(sim);
+    await_quorum(&scene, node);
+    (void)snprintf(line, sizeof(line), "APPEND %s +", key);
+    SAYS(sim, node, line, ":4\r\n");
+    is_equal(sim, NODES);
+    (void)snprintf(line, sizeof(line), "GET %s", key);
+    SAYS(sim, node, line, "$4\r\nnew+\r\n");
+    (void)sim_run_for(sim, 1000);
+    cr_expect(sim_sets(sim, node)->held_writes.holders == NULL);
+    sim_free(sim);
+}
+
+CASE(ring_outages, every_node_sees_the_writes_of_an_outage_when_it_ends)
+{
+    uses_write_of_outage(true, false);
+    uses_write_of_outage(false, false);
+}
+
+CASE(ring_outages, a_node_that_wakes_waits_for_the_writes_that_it_has_missed)
+{
+    uses_write_of_outage(true, true);
 }
 
 CASE(ring_outages, an_own_write_passes_a_long_delivery)

@@ -240,6 +240,7 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
         if (is_reachable && directory_is_isolated(sets))
             sets->sloppy.returned_ms = time.now_ms;
         peer->is_reachable = is_reachable;
+        *(is_reachable ? &peer->reached_ms : &peer->lost_ms) = time.now_ms;
         sets->has_heard = true;
         if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
         if (peer->link.is_moved) carrier_recall(sets, peer);

@@ -4,6 +4,7 @@
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/forks/check.h"
+#include "cluster/replication/host/forks/held_writes.h"
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/forks/locked_cells.h"
 #include "cluster/replication/host/forks/own_writes.h"
@@ -38,6 +39,7 @@ forks_begin(struct local_set *local)
         rset_withhold(local->log, true, info.tenure);
     } else {
         rset_fork(local->log);
+        local->sets->held_writes.is_recovered = false;
     }
     guard_note_due(local->sets);
 }
@@ -513,6 +515,7 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
         urgent_ask(sets, node, &message);
     } else if (message.kind == CELLS_HURRIED) {
         own_writes_answer(sets, node, &message);
+        held_writes_answer(sets, node, &message);
     } else if (has_held_keys(sets->config.store, message.cells)) {
         if (message.kind < CELLS_TAKEN)
             send_answer(sets, node, message.id, CELLS_REFUSED);

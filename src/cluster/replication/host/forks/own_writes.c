@@ -2,16 +2,14 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/directory.h"
+#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/urgent.h"
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
 enum { UNMARKED, MARKED, ASKED };
 
-enum {
-    REPEAT_TICKS = 3,   /* the question may have been lost with its link */
-    GIVE_UP_TICKS = 30, /* the holder does not reach the primary */
-    /* A write's stamp may be ahead of this node's clock. */
-    HORIZON_MARGIN_MS = 10 * 1000,
-};
+/* A write's stamp may be ahead of this node's clock. */
+enum { HORIZON_MARGIN_MS = 10 * 1000 };
 
 struct write_holder {
     struct write_holder *next;
@@ -65,7 +63,6 @@ forget_all(struct sets *sets)
         sets->own_writes.holders = holder->next;
         mem_free(holder);
     }
-    ASSERT(!own_writes_exist(sets));
 }
 
 void
@@ -79,6 +76,7 @@ void
 own_writes_deinit(struct sets *sets)
 {
     forget_all(sets);
+    ASSERT(!own_writes_exist(sets));
     mem_free(sets->own_writes.marks);
 }
 
@@ -119,11 +117,8 @@ own_writes_mark(struct sets *sets, uint16_t node, uint32_t slot)
 static void
 ask(struct sets *sets, struct write_holder *holder, uint32_t slot)
 {
-    const struct cells_message question = {
-        .kind = CELLS_HURRY, .id = ++sets->sloppy.last_id, .set = slot};
-
     holder->has_questions = true;
-    sets->sloppy.keys_host.links.send(sets, holder->node, &question);
+    urgent_send_question(sets, holder->node, slot);
 }
 
 /* Return true if only stand-ins can serve the slot. */
@@ -144,6 +139,7 @@ own_writes_locate(struct sets *sets, uint32_t slot)
     uint32_t place = OWN_WRITES_ANYWHERE;
 
     if (sets->present.table == NULL) return place;
+    if (held_writes_are_awaited(sets, slot)) place = OWN_WRITES_PENDING;
     for (struct write_holder *holder = sets->own_writes.holders; holder != NULL;
          holder = holder->next) {
         bool is_near = is_reachable(sets, holder->node);
@@ -151,7 +147,7 @@ own_writes_locate(struct sets *sets, uint32_t slot)
         if (!is_near && !holder->is_distant) unmark(sets, holder, slot);
         if (holder->states[slot] == UNMARKED) continue;
         if (lacks_members(sets, slot)) {
-            if (is_near) return OWN_WRITES_AT_STANDIN;
+            if (is_near) return (uint32_t)max_u64(place, OWN_WRITES_AT_STANDIN);
             /* The command takes the write's path, through a stand-in. */
             if (!(sets_slot_view(sets, slot)->published & SLOT_IS_ORDERED))
                 continue;
@@ -231,10 +227,10 @@ age_questions(struct sets *sets, struct write_holder *holder)
         holder->has_questions = true;
         if (view->outage.is_waiting) continue;
         if (set_view_acting(view) == holder->node) {
-            holder->states[slot] = ASKED + REPEAT_TICKS - 1;
-        } else if (++holder->states[slot] == ASKED + GIVE_UP_TICKS) {
+            holder->states[slot] = ASKED + URGENT_REPEAT_TICKS - 1;
+        } else if (++holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
             give_up(sets, holder, view);
-        } else if ((holder->states[slot] - ASKED) % REPEAT_TICKS == 0) {
+        } else if ((holder->states[slot] - ASKED) % URGENT_REPEAT_TICKS == 0) {
             ask(sets, holder, slot);
         }
     }

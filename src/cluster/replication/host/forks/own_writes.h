@@ -32,6 +32,7 @@ void own_writes_deinit(struct sets *sets);
 
 /* Call it before the write's client gets its reply. */
 void own_writes_mark(struct sets *sets, uint16_t holder, uint32_t slot);
+/* It also waits for the writes of held_writes.h. */
 uint32_t own_writes_locate(struct sets *sets, uint32_t slot);
 /* Return a reachable holder of the slot, this node if it is one, or
  * RING_NOBODY. */

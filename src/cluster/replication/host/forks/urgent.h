@@ -1,5 +1,6 @@
 /*
- * urgent.h - deliver single slots ahead of the others, for own_writes.h.
+ * urgent.h - deliver single slots ahead of the others, for own_writes.h and
+ * held_writes.h.
  *
  * The ordinary deliveries visit all slots, and can take minutes. A second pair
  * visits only those that some node's command waits for. Delivering a cell twice
@@ -15,6 +16,14 @@
 
 void urgent_init(struct sets *sets);
 void urgent_deinit(struct sets *sets);
+
+/* At the node that asks. */
+enum {
+    URGENT_REPEAT_TICKS = 3, /* the question may have been lost with its link */
+    URGENT_GIVE_UP_TICKS = 30, /* the holder does not reach the primary */
+};
+
+void urgent_send_question(struct sets *sets, uint16_t holder, uint32_t slot);
 
 /* Take CELLS_HURRY. */
 void urgent_ask(struct sets *sets, uint16_t node,

@@ -1,0 +1,391 @@
+#include "cluster/replication/host/forks/held_writes.h"
+
+#include "base/memory.h"
+#include "base/timing.h"
+#include "cluster/member/ring_view.h"
+#include "cluster/replication/host/forks/urgent.h"
+
+/* An item of an announcement is `u64 set | HELD_BIT, u64 tenure or 0`. Release
+ * 1.0 takes it for an unknown set, and skips it. */
+#define HELD_BIT (UINT64_C(1) << 61)
+
+/* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
+enum { UNMARKED, DELIVERED, MARKED, ASKED };
+
+enum {
+    SURVEY_MS = 20,
+    HEARING_MS = LINK_SILENT_MS, /* for peers that have not announced yet */
+    /* For a holder to find the primary too. Its links are being redialled. */
+    FINDING_MS = BUS_BACKOFF_MAX_MS + HEARING_MS,
+};
+
+struct announced_holder {
+    struct announced_holder *next;
+    uint16_t node; /* RING_NOBODY stands for the unheard peers */
+    bool has_questions;
+    struct buf sets;  /* the ids of those that are marked */
+    uint8_t states[]; /* by slot */
+};
+
+/* ---- The holder ---- */
+
+/* Return the tenure of the primary that has a quorum, or 0. */
+static uint64_t
+ordered_tenure(const struct set_view *view)
+{
+    return set_view_has_quorum(view) ? view->tenure : 0;
+}
+
+/* Return true if the log has whatever this node's copy has. */
+static bool
+is_prefix(const struct set_view *view)
+{
+    struct rset_info info;
+
+    if (view->local == NULL || !set_view_has_quorum(view)) return false;
+    info = rset_info(view->local->log);
+    return info.is_whole && info.position.tenure == info.tenure;
+}
+
+static bool
+holds_slot(const struct sets *sets, const struct set_view *view, uint32_t slot)
+{
+    const struct sloppy *sloppy = &sets->sloppy;
+    uint64_t tenure = ordered_tenure(view);
+
+    return !delivery_has_arrived(&sloppy->hints, slot, tenure) ||
+           (!sets->held_writes.is_recovered &&
+            !delivery_has_arrived(&sloppy->keys, slot, tenure) &&
+            !is_prefix(view));
+}
+
+static void
+list_held_sets(const struct sets *sets, struct buf *items)
+{
+    const struct generation *present = &sets->present;
+    const struct ring_sets *table = present->table;
+    bool *is_held = mem_must_zero(table->count * sizeof(*is_held));
+
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        uint32_t index = table->of_slot[slot];
+
+        is_held[index] =
+            is_held[index] || holds_slot(sets, &present->views[index], slot);
+    }
+    for (uint32_t i = 0; i < table->count; i++) {
+        const struct set_view *view = &present->views[i];
+
+        if (!is_held[i]) continue;
+        wire_put_u64(items, table->sets[i].id | HELD_BIT);
+        wire_put_u64(items, ordered_tenure(view));
+    }
+    mem_free(is_held);
+}
+
+void
+held_writes_survey(struct sets *sets)
+{
+    struct held_writes *held = &sets->held_writes;
+    const struct sloppy *sloppy = &sets->sloppy;
+    int64_t now_ms = sets->time.now_ms;
+    struct buf items = {0};
+
+    /* After a shorter stall, the others have not begun to write. */
+    if (UNLIKELY(now_ms - held->turn_ms > LINK_SILENT_MS + ACTING_AFTER_MS) &&
+        now_ms - held->turn_ms > sloppy->limits.wait_ms)
+        held->woke_ms = 0;
+    if (UNLIKELY(held->woke_ms == 0)) {
+        held->woke_ms = now_ms | 1;
+        sets->is_calm = false;
+    }
+    held->turn_ms = now_ms;
+    if (sloppy->keys.unclean_count == 0) held->is_recovered = false;
+    if (sloppy->hints.unclean_count > 0 ||
+        (sloppy->keys.unclean_count > 0 && !held->is_recovered)) {
+        if (now_ms < held->survey_ms) return;
+        held->survey_ms = now_ms + SURVEY_MS;
+        list_held_sets(sets, &items);
+    } else if (LIKELY(held->items.used == 0)) {
+        return;
+    }
+    if (!bytes_equal(buf_bytes(&items), buf_bytes(&held->items)))
+        sets->is_calm = false;
+    buf_deinit(&held->items);
+    held->items = items;
+}
+
+/* ---- Marks ---- */
+
+static void
+set_state(struct sets *sets, struct announced_holder *holder, uint32_t slot,
+          uint8_t state)
+{
+    struct own_writes *own = &sets->own_writes;
+
+    if (state >= MARKED && holder->states[slot] < MARKED) {
+        own->marks[slot]++;
+        own->count++;
+    } else if (state < MARKED && holder->states[slot] >= MARKED) {
+        ASSERT(own->marks[slot] > 0);
+        own->marks[slot]--;
+        own->count--;
+    }
+    holder->states[slot] = state;
+}
+
+static struct announced_holder **
+find_holder(struct sets *sets, uint16_t node)
+{
+    struct announced_holder **link = &sets->held_writes.holders;
+
+    while (*link != NULL && (*link)->node != node)
+        link = &(*link)->next;
+    return link;
+}
+
+static void
+drop_holder(struct sets *sets, struct announced_holder **link)
+{
+    struct announced_holder *holder = *link;
+
+    for (uint32_t slot = 0; slot < store_slot_count(sets->config.store); slot++)
+        set_state(sets, holder, slot, UNMARKED);
+    *link = holder->next;
+    buf_deinit(&holder->sets);
+    mem_free(holder);
+}
+
+void
+held_writes_deinit(struct sets *sets)
+{
+    while (sets->held_writes.holders != NULL)
+        drop_holder(sets, &sets->held_writes.holders);
+    buf_deinit(&sets->held_writes.items);
+}
+
+/* Mark the slots of these present sets, and no others. Those that have been
+ * delivered stay so for as long as their set is listed. */
+static void
+mark_sets(struct sets *sets, uint16_t node, const struct buf *ids)
+{
+    const struct ring_sets *table = sets->present.table;
+    struct announced_holder **link = find_holder(sets, node), *holder = *link;
+    const uint64_t *all = (const void *)ids->data;
+    bool *is_listed;
+
+    if (ids->used == 0) {
+        if (holder != NULL) drop_holder(sets, link);
+        return;
+    }
+    if (holder == NULL) {
+        holder = *link = mem_must_zero(sizeof(*holder) + table->slot_count);
+        holder->node = node;
+    }
+    if (bytes_equal(buf_bytes(ids), buf_bytes(&holder->sets))) return;
+    holder->sets.used = 0;
+    buf_must_add(&holder->sets, ids->data, ids->used);
+    is_listed = mem_must_zero(table->count * sizeof(*is_listed));
+    for (size_t i = 0; i < ids->used / sizeof(*all); i++)
+        is_listed[ring_set_index(all[i])] = true;
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        if (!is_listed[table->of_slot[slot]]) {
+            set_state(sets, holder, slot, UNMARKED);
+        } else if (holder->states[slot] == UNMARKED) {
+            set_state(sets, holder, slot, MARKED);
+        }
+    }
+    mem_free(is_listed);
+}
+
+/* Return true if others may have written without this node until `ms` ago: it
+ * had stopped, or had lacked the set's quorum for longer than it waits. */
+static bool
+has_just_returned(const struct sets *sets, const struct set_view *view,
+                  int64_t ms)
+{
+    const struct outage *outage = &view->outage;
+    int64_t woke_ms = sets->held_writes.woke_ms;
+    int64_t since_ms = sets->time.now_ms - ms;
+
+    if (!sets->sloppy.limits.can_fork) return false;
+    return woke_ms > since_ms || (outage->ended_ms > since_ms &&
+                                  (outage->ended_ms > outage->wait_ends_ms ||
+                                   outage->began_ms < woke_ms + FINDING_MS));
+}
+
+static void
+follow_holder(struct sets *sets, uint16_t node, struct bytes items,
+              struct buf *ids)
+{
+    struct wire_reader reader = wire_reader(items);
+
+    ids->used = 0;
+    while (!wire_is_done(&reader)) {
+        uint64_t id = wire_u64(&reader) ^ HELD_BIT, tenure = wire_u64(&reader);
+        const struct set_view *view = generation_view(&sets->present, id);
+
+        if (view != NULL && set_view_has_quorum(view) &&
+            (tenure != 0 || has_just_returned(sets, view, FINDING_MS)))
+            buf_must_add(ids, &id, sizeof(id));
+    }
+    mark_sets(sets, node, ids);
+}
+
+/* A link that has survived brings no new announcement, so the wait is short. */
+static bool
+is_unheard(const struct sets *sets, const struct sets_peer *peer)
+{
+    int64_t woke_ms = sets->held_writes.woke_ms;
+    int64_t since_ms = sets->time.now_ms - HEARING_MS;
+
+    if (sets->removed[peer->node / 64] >> peer->node % 64 & 1) return false;
+    return !peer->is_reachable ||
+           (woke_ms > since_ms && (peer->heard_ms | 1) < woke_ms) ||
+           (peer->reached_ms > since_ms && peer->heard_ms <= peer->lost_ms);
+}
+
+/* A provisional write is on W nodes, so fewer unheard peers hide none. */
+static void
+follow_unheard(struct sets *sets, struct buf *ids)
+{
+    const struct generation *present = &sets->present;
+    uint32_t unheard = 0;
+
+    ids->used = 0;
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        unheard += is_unheard(sets, &sets->peers[i]);
+    if (unheard > 0 && unheard >= ring_view_least_w(sets->config.view)) {
+        for (uint32_t i = 0; i < present->table->count; i++) {
+            if (set_view_has_quorum(&present->views[i]) &&
+                has_just_returned(sets, &present->views[i], HEARING_MS))
+                buf_must_add(ids, &present->table->sets[i].id,
+                             sizeof(uint64_t));
+        }
+    }
+    mark_sets(sets, RING_NOBODY, ids);
+}
+
+static bool
+is_in_reach(const struct sets *sets, uint16_t node)
+{
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].node == node) return sets->peers[i].is_reachable;
+    }
+    return node == RING_NOBODY || node == sets->self;
+}
+
+void
+held_writes_follow(struct sets *sets)
+{
+    struct held_writes *held = &sets->held_writes;
+    struct buf ids = {0};
+
+    for (struct announced_holder **link = &held->holders; *link != NULL;) {
+        if (sets->present.table != NULL && is_in_reach(sets, (*link)->node)) {
+            link = &(*link)->next;
+        } else {
+            drop_holder(sets, link);
+        }
+    }
+    if (sets->present.table == NULL || sets->self == RING_NOBODY) return;
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        const struct sets_peer *peer = &sets->peers[i];
+
+        if (peer->is_reachable && peer->node != sets->self)
+            follow_holder(sets, peer->node, buf_bytes(&peer->announcement),
+                          &ids);
+    }
+    follow_holder(sets, (uint16_t)sets->self, buf_bytes(&held->items), &ids);
+    follow_unheard(sets, &ids);
+    buf_deinit(&ids);
+}
+
+/* ---- Questions ---- */
+
+static void
+ask(struct sets *sets, struct announced_holder *holder, uint32_t slot)
+{
+    holder->has_questions = true;
+    urgent_send_question(sets, holder->node, slot);
+}
+
+/* The wait has its own limits, so it costs the command no timeout. */
+bool
+held_writes_are_awaited(struct sets *sets, uint32_t slot)
+{
+    bool is_awaited = false;
+
+    for (struct announced_holder *holder = sets->held_writes.holders;
+         holder != NULL; holder = holder->next) {
+        if (holder->states[slot] < MARKED) continue;
+        is_awaited = true;
+        if (holder->states[slot] != MARKED || holder->node == RING_NOBODY)
+            continue;
+        holder->states[slot] = ASKED;
+        ask(sets, holder, slot);
+    }
+    if (is_awaited) sets->status.disturbed_ms = sets->time.now_ms;
+    return is_awaited;
+}
+
+/* A holder that has yet to find the primary may have given the writes to the
+ * acting node. Then that one is awaited instead. */
+void
+held_writes_answer(struct sets *sets, uint16_t node,
+                   const struct cells_message *answer)
+{
+    struct announced_holder *holder = *find_holder(sets, node);
+    uint32_t slot = (uint32_t)answer->set;
+
+    if (holder == NULL || holder->states[slot] < ASKED) return;
+    if (answer->term != RING_NOBODY) {
+        struct announced_holder *acting =
+            *find_holder(sets, (uint16_t)answer->term);
+
+        if (acting == NULL || acting == holder ||
+            acting->states[slot] == UNMARKED)
+            return;
+        if (acting->states[slot] == DELIVERED)
+            set_state(sets, acting, slot, MARKED);
+    }
+    set_state(sets, holder, slot, DELIVERED);
+}
+
+/* Its other slots would each hold their commands as long. */
+static void
+give_up(struct sets *sets, struct announced_holder *holder)
+{
+    sets->config.log(sets->config.log_context,
+                     "replica sets: a node is slow to deliver the writes of an "
+                     "outage; commands no longer wait for them");
+    for (uint32_t slot = 0; slot < store_slot_count(sets->config.store);
+         slot++) {
+        if (holder->states[slot] >= MARKED)
+            set_state(sets, holder, slot, DELIVERED);
+    }
+}
+
+static void
+age_questions(struct sets *sets, struct announced_holder *holder)
+{
+    holder->has_questions = false;
+    for (uint32_t slot = 0; slot < store_slot_count(sets->config.store);
+         slot++) {
+        if (holder->states[slot] < ASKED) continue;
+        holder->has_questions = true;
+        if (++holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
+            give_up(sets, holder);
+        } else if ((holder->states[slot] - ASKED) % URGENT_REPEAT_TICKS == 0) {
+            ask(sets, holder, slot);
+        }
+    }
+}
+
+void
+held_writes_tick(struct sets *sets)
+{
+    for (struct announced_holder *holder = sets->held_writes.holders;
+         holder != NULL; holder = holder->next) {
+        if (holder->has_questions) age_questions(sets, holder);
+    }
+}

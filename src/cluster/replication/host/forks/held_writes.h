@@ -1,0 +1,35 @@
+/*
+ * held_writes.h - keep commands behind the provisional writes of an outage.
+ *
+ * A new primary lacks those writes until their holders have delivered them.
+ * Meanwhile it would serve old values, and writes that build on those would
+ * replace acknowledged ones. So each holder announces the sets whose primary
+ * lacks its writes. Every node marks their slots, as own_writes.h does for its
+ * own writes, and has a slot delivered before a command uses it (urgent.h).
+ *
+ * A node marks a set only while it finds a primary with a quorum. If the holder
+ * finds none, it is on another side of a partition, and is awaited only just
+ * after this node's own outage. For a moment, this node then also waits for the
+ * peers that it has yet to hear, if they are enough to hold a write.
+ *
+ * The marks count in sets->own_writes, so a healthy ring pays no further test.
+ * The lock must be held.
+ */
+#ifndef CLUSTER_REPLICATION_HOST_FORKS_HELD_WRITES_H
+#define CLUSTER_REPLICATION_HOST_FORKS_HELD_WRITES_H
+
+#include "cluster/replication/host/state.h"
+
+void held_writes_deinit(struct sets *sets);
+/* Update this node's items of the announcement. Call it in each turn. */
+void held_writes_survey(struct sets *sets);
+/* Update the marks, after the directory has changed or some time has passed. */
+void held_writes_follow(struct sets *sets);
+/* Return true if a command must wait for the slot, and ask for it. */
+bool held_writes_are_awaited(struct sets *sets, uint32_t slot);
+/* Take CELLS_HURRIED. */
+void held_writes_answer(struct sets *sets, uint16_t node,
+                        const struct cells_message *answer);
+void held_writes_tick(struct sets *sets);
+
+#endif

@@ -6,6 +6,7 @@
 #include "sim/swarms/outage_clients.h"
 
 #include "base/memory.h"
+#include "cluster/replication/host/sets.h"
 #include "ring/map.h"
 #include "storage/store/store.h"
 
@@ -224,6 +225,25 @@ access_register(struct caller *client, enum kind kind, struct caller *writer,
                     kind == CREATE && at < STRINGS ? " NX" : "");
 }
 
+/* Return true if the client must see the writes of a client at another node:
+ * the two were on one side, and its own node finds all their primaries. */
+static bool
+must_see(const struct caller *client, const struct caller *writer)
+{
+    const struct outage *outage = &client->all->outage;
+    struct sim *sim = client->all->world->sim;
+    bool is_ordered = outage->reached[client->node] >> writer->node & 1;
+    char name[NAME_BYTES];
+
+    for (uint32_t i = 0; is_ordered && i < REGISTERS; i++)
+        is_ordered = sets_is_ordered(
+            sim_sets(sim, client->node),
+            store_key(sim_store(sim, client->node), 0,
+                      bytes_str(name_of(&writer->regs[i], name)))
+                .slot);
+    return is_ordered && sim_now_ms(sim) >= outage->end_ms;
+}
+
 static void
 use_registers(struct caller *client)
 {
@@ -239,6 +259,9 @@ use_registers(struct caller *client)
                         at);
         if (roll(client, 3) == 0) access_register(client, READ, client, at);
     } else {
+        uint32_t other = all->is_long ? roll(client, all->count) : writer;
+
+        if (all->is_long && must_see(client, &all->each[other])) writer = other;
         access_register(client, READ, &all->each[writer], at);
     }
 }

@@ -18,6 +18,8 @@
  *     conditional writes succeed at any node.
  *   - With sloppy-quorum majority, that SET needs more than half of the nodes.
  *     Any other side serves no key of which it lacks a quorum of owners.
+ *   - Once the quorum is back, reads also use the registers of the other nodes
+ *     of their side, and see all acknowledged writes.
  *   - No command fails from OUTAGE_RECOVERY_MS after the outage.
  */
 #ifndef SIM_OUTAGE_CLIENTS_H

@@ -143,6 +143,23 @@ CASE(ring_outages, a_node_that_wakes_waits_for_the_writes_that_it_has_missed)
     uses_write_of_outage(true, true);
 }
 
+CASE(ring_outages, marks_end_although_a_member_stays_down)
+{
+    struct scene scene = scene_of(&SLOPPY, 831);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    sim_crash(sim, scene.follower, false);
+    sim_heal(sim);
+    cr_assert(sim_sets(sim, node)->own_writes.count > 0);
+    (void)sim_run_for(sim, 70 * 1000);
+    cr_assert(sim_sets(sim, node)->own_writes.count == 0);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
 CASE(ring_outages, an_own_write_passes_a_long_delivery)
 {
     struct scene scene = scene_of(&SLOPPY, 807);

@@ -236,6 +236,27 @@ age_questions(struct sets *sets, struct write_holder *holder)
     }
 }
 
+/* The horizon stands still while any member is down, and marks slow reads. So
+ * old ones are settled without waiting for a command. */
+static void
+settle_old_marks(struct sets *sets)
+{
+    enum { OLD_MS = 60 * 1000, TICK_SLOTS = 64 };
+    uint32_t left = TICK_SLOTS;
+
+    if (sets->own_writes.holders == NULL || sets->present.table == NULL ||
+        sets->time.wall_ms < sets->own_writes.marked_wall_ms + OLD_MS)
+        return;
+    for (uint32_t slot = 0; slot < slot_count(sets) && left > 0; slot++) {
+        if (!own_writes_are_in(sets, slot) ||
+            !(sets_slot_view(sets, slot)->published & SLOT_IS_ORDERED))
+            continue;
+        (void)own_writes_locate(sets, slot);
+        left--;
+    }
+    if (!own_writes_exist(sets)) forget_all(sets);
+}
+
 /* No member has an uncommitted provisional write below the horizon. */
 void
 own_writes_tick(struct sets *sets)
@@ -243,6 +264,7 @@ own_writes_tick(struct sets *sets)
     if (stamp_wall_ms(sets->sloppy.limits.horizon) >
         sets->own_writes.marked_wall_ms + HORIZON_MARGIN_MS)
         forget_all(sets);
+    settle_old_marks(sets);
     for (struct write_holder *holder = sets->own_writes.holders; holder != NULL;
          holder = holder->next) {
         if (is_reachable(sets, holder->node)) holder->is_distant = false;

@@ -417,6 +417,8 @@ CASE(blocking, idle_clients_do_not_probe_and_miss_nothing)
     struct waiting *pop, *read, *group;
     uint64_t before;
 
+    /* A set's first entry, which raises its horizon, counts as a change. */
+    (void)sim_run_for(sim, RECOVERY_MS);
     SAYS(sim, 0, "XGROUP CREATE jobs g $ MKSTREAM", "+OK\r\n");
     pop = send_from(sim, 0, 0, "BLPOP " QUEUES " 0");
     read = send_from(sim, 0, 1, "XREAD BLOCK 0 STREAMS s t u v $ $ $ $");

@@ -361,11 +361,12 @@ CASE(ring_counters, increments_follow_a_del_on_a_fork)
 /* The primary's share is older than the reset, and grows after it. */
 CASE(ring_counters, an_older_reset_loses_to_later_increments)
 {
+    static const struct sim_ring defaults = {.replicas = 3, .net_delay_ms = 1};
     static const char *const resets[] = {"SET n 0", "SET n text EX 1000",
                                          "DEL n", "FLUSHALL"};
 
     for (size_t i = 0; i < ARRAY_LEN(resets); i++) {
-        struct sim *sim = ring_of(&SLOPPY, 3, 349);
+        struct sim *sim = ring_of(&defaults, 3, 349);
         uint32_t primary = primary_of(sim, 0, 3, "n"), lone = (primary + 1) % 3;
 
         for (uint32_t node = 0; node < 3; node++)

@@ -243,7 +243,8 @@ FULL_CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
         SAYS(sim, round, "GET last", "$5\r\nlater\r\n");
         SAYS(sim, round, "EXISTS gone", ":0\r\n");
     }
-    cr_assert(eq(i64, lag_ms(sim, DC1, "datacenter_dc2:"), 0));
+    /* An entry that raises the horizon may be on its way. */
+    cr_assert(lt(i64, lag_ms(sim, DC1, "datacenter_dc2:"), 4 * WAN_MS));
     sim_free(sim);
 }
 

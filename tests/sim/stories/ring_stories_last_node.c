@@ -1,6 +1,7 @@
 /*
  * sloppy-quorum: what a node serves by itself, and what becomes of its writes.
  */
+#include "sim/squeeze.h"
 #include "sim/stories/story.h"
 
 #include "cluster/replication/host/sets.h"
@@ -112,6 +113,7 @@ CASE(last_node, loses_to_a_delete_by_a_majority_that_was_frozen)
     sim_pause(sim, (last + 1) % 3, sim_now_ms(sim) + OUTAGE_MS + 1000);
     (void)sim_run_for(sim, OUTAGE_MS);
     SAYS(sim, last, "SET page stale", OK);
+    sim_partition(sim, 1U << last, 7U & ~(1U << last)); /* it cannot deliver */
     (void)sim_run_for(sim, 900);
     SAYS(sim, primary, "DEL page", ":0\r\n");
     heal(sim, 3);
@@ -123,7 +125,7 @@ CASE(last_node, loses_to_a_delete_by_a_majority_that_was_frozen)
 CASE(last_node, with_a_stand_in_loses_to_owners_that_were_frozen)
 {
     struct sim *sim = ring_of(&SLOPPY, 4, 1);
-    uint32_t primary, owners[3];
+    uint32_t primary, owners[3], owners_side;
 
     SAYS(sim, 0, "HSET {page}hash other 1", ":1\r\n");
     (void)sim_run_for(sim, CALM_MS);
@@ -136,9 +138,13 @@ CASE(last_node, with_a_stand_in_loses_to_owners_that_were_frozen)
     (void)sim_run_for(sim, OUTAGE_MS);
     SAYS(sim, owners[2], "SET page stale", OK);
     SAYS(sim, owners[2], "HSET {page}hash field stale", ":1\r\n");
+    owners_side = 1U << primary | 1U << owners[1];
+    sim_partition(sim, owners_side,
+                  15U & ~owners_side); /* nobody can deliver */
     (void)sim_run_for(sim, 900);
     answers(sim, primary, "DEL page\r\nHSET {page}hash field 1\r\n", 2,
             ":0\r\n:1\r\n");
+    sim_heal(sim);
     (void)sim_run_for(sim, OUTAGE_MS);
     SAYS(sim, primary, "HGET {page}hash field", ONE);
     SAYS(sim, primary, "GET page", NIL);
@@ -270,7 +276,6 @@ CASE(last_node, only_a_cache_misses_the_keys_of_lost_owners)
 CASE(last_node, a_delete_outlasts_pressure_on_tombstones)
 {
     struct sim *sim = lenient_ring(3, 3, NULL);
-    bool had_pressure = false;
     char line[512];
 
     sim_set_setting(sim, SETTING_MAXMEMORY, "2mb");
@@ -282,9 +287,9 @@ CASE(last_node, a_delete_outlasts_pressure_on_tombstones)
         (void)snprintf(line, sizeof(line), "SET %0200u 1\r\nDEL %0200u\r\n", i,
                        i);
         answers(sim, 1, line, 2, ":1");
-        had_pressure |= sim_ring_view(sim, 1)->has_pressure;
     }
-    cr_assert(had_pressure);
+    squeeze_memory(sim, 3, 2 << 20, 3000);
+    cr_assert(sim_ring_view(sim, 1)->has_pressure);
     (void)sim_run_for(sim, OUTAGE_MS);
     heal(sim, 3);
     SAYS(sim, 1, "GET gone", NIL);

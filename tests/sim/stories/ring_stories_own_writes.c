@@ -9,7 +9,7 @@ enum { LARGE_VALUES = 100 };
 
 /* Write large values to k's set, and name a key in a later slot than theirs. */
 static void
-delay_delivery(const struct scene *scene, char last[16])
+delay_delivery(const struct scene *scene, uint32_t values, char last[16])
 {
     enum { BYTES = 100 * 1000 };
     struct store *store = sim_store(scene->sim, scene->lone);
@@ -21,8 +21,7 @@ delay_delivery(const struct scene *scene, char last[16])
     while (sets_id(sets, last_slot) != set)
         last_slot--;
     last[0] = '\0';
-    for (uint32_t i = 0, count = 0; count < LARGE_VALUES || last[0] == '\0';
-         i++) {
+    for (uint32_t i = 0, count = 0; count < values || last[0] == '\0'; i++) {
         char key[16];
         uint32_t slot;
 
@@ -111,7 +110,7 @@ uses_write_of_outage(bool is_freeze, bool is_at_returner)
     } else {
         cut_for(&scene, LONG_MS);
     }
-    delay_delivery(&scene, key);
+    delay_delivery(&scene, LARGE_VALUES, key);
     (void)snprintf(line, sizeof(line), "SET %s new", key);
     SAYS(sim, scene.others[1], line, "+OK\r\n");
     for (uint32_t from = 0; from < NODES; from++) {
@@ -168,7 +167,7 @@ CASE(ring_outages, an_own_write_passes_a_long_delivery)
     char key[16], line[32];
 
     cut_for(&scene, LONG_MS);
-    delay_delivery(&scene, key);
+    delay_delivery(&scene, 3 * LARGE_VALUES, key);
     (void)snprintf(line, sizeof(line), "SET %s new", key);
     SAYS(sim, node, line, "+OK\r\n");
     for (uint32_t from = 0; from < NODES; from++) {
@@ -180,7 +179,7 @@ CASE(ring_outages, an_own_write_passes_a_long_delivery)
     await_quorum(&scene, node);
     (void)snprintf(line, sizeof(line), "GET %s", key);
     SAYS(sim, node, line, "$3\r\nnew\r\n");
-    cr_assert(store_count(sim_store(sim, scene.primary), 0) < LARGE_VALUES);
+    cr_assert(store_count(sim_store(sim, scene.primary), 0) < 3 * LARGE_VALUES);
     is_equal(sim, NODES);
     sim_free(sim);
 }
@@ -194,7 +193,7 @@ CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
     char key[16], line[32];
 
     cut_for(&scene, LONG_MS);
-    delay_delivery(&scene, key);
+    delay_delivery(&scene, LARGE_VALUES, key);
     (void)snprintf(line, sizeof(line), "HSET %s f v", key);
     SAYS(sim, node, line, ":1\r\n");
     for (uint32_t from = 0; from < NODES; from++) {

@@ -70,15 +70,6 @@ urgent_deinit(struct sets *sets)
 }
 
 void
-urgent_send_question(struct sets *sets, uint16_t holder, uint32_t slot)
-{
-    const struct cells_message question = {
-        .kind = CELLS_HURRY, .id = ++sets->sloppy.last_id, .set = slot};
-
-    sets->sloppy.keys_host.links.send(sets, holder, &question);
-}
-
-void
 urgent_ask(struct sets *sets, uint16_t node,
            const struct cells_message *message)
 {

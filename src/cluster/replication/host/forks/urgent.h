@@ -23,7 +23,14 @@ enum {
     URGENT_GIVE_UP_TICKS = 30, /* the holder does not reach the primary */
 };
 
-void urgent_send_question(struct sets *sets, uint16_t holder, uint32_t slot);
+static inline void
+urgent_send_question(struct sets *sets, uint16_t holder, uint32_t slot)
+{
+    const struct cells_message question = {
+        .kind = CELLS_HURRY, .id = ++sets->sloppy.last_id, .set = slot};
+
+    sets->sloppy.keys_host.links.send(sets, holder, &question);
+}
 
 /* Take CELLS_HURRY. */
 void urgent_ask(struct sets *sets, uint16_t node,

@@ -335,6 +335,7 @@ FULL_CASE(ring_forget, what_they_alone_have_stays_where_keys_were_deleted)
     struct sim *sim = ring_of(&SLOPPY, 5, 303);
     uint32_t owners[3], away, two, i;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     for (i = 0; i < 5; i++)
         SAYS(sim, i, "CONFIG SET forget-after 60", "+OK\r\n");
     owners_of(sim, 5, "{k}", owners);

@@ -148,12 +148,11 @@ def test_heirs_found_a_new_ring_if_the_survivor_dies_too(make_ring):
 @pytest.mark.full
 def test_the_heirs_may_run_the_previous_release(make_ring):
     ring = make_pods(make_ring)
-    new = ring[0].server, ring[0].options
+    new = ring[0].server
     for node in ring:
         node.server = old_server(LATEST)
-        node.options = [word for word in node.options if word not in HEIRS]
     ring.start()[0].stop()
-    ring[0].server, ring[0].options = new
+    ring[0].server = new
     lose_two(ring.start())
     await_members(ring)
     assert_has_data(ring[2])

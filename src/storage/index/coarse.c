@@ -226,7 +226,7 @@ multiply(const struct coarse_target *target, const uint8_t *levels,
             multiply_part(_mm256_srli_epi16(bits, 4), values + 2 * width),
             multiply_part(_mm256_srli_epi16(bits, 6), values + 3 * width));
 
-        PREFETCH(next + SIMD_BYTES + at);
+        PREFETCH(next + at);
         sums = _mm256_add_epi32(sums,
                                 _mm256_madd_epi16(_mm256_add_epi16(low, high),
                                                   _mm256_set1_epi16(1)));

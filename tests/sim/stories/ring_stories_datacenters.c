@@ -216,6 +216,7 @@ FULL_CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
     struct sim *sim = ring_of(&LOCAL, NODES, 403);
     uint32_t round;
 
+    sim_set_setting(sim, SETTING_CONDITIONAL_WRITES, "available");
     (void)on_keys(sim, 0, "SET", "100", OK);
     SAYS(sim, 0, "SET gone soon", OK);
     (void)sim_run_for(sim, WAN_MS);

@@ -36,7 +36,8 @@ ordered_tenure(const struct set_view *view)
     return set_view_has_quorum(view) ? view->tenure : 0;
 }
 
-/* Return true if the log has whatever this node's copy has. */
+/* Return true if the log has whatever this node's copy has. A former primary
+ * can hear of its successor before its own log does. */
 static bool
 is_prefix(const struct set_view *view)
 {
@@ -44,7 +45,8 @@ is_prefix(const struct set_view *view)
 
     if (view->local == NULL || !set_view_has_quorum(view)) return false;
     info = rset_info(view->local->log);
-    return info.is_whole && info.position.tenure == info.tenure;
+    return info.is_whole && info.primary != RSET_NO_OWNER &&
+           info.position.tenure == view->tenure;
 }
 
 static bool

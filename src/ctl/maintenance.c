@@ -292,6 +292,9 @@ print_level(const struct ctl *ctl, const redisReply *state, bool is_ok)
                             ? "it cannot be raised yet."
                             : "ready for 'kula-ctl upgrade finalize'.");
         gather_put_strings(blockers, &out);
+        if (level < FEATURE_LEVEL_FLOOR && value_count(blockers) > 0)
+            buf_must_printf(&out, "If those members are stopped for good, run "
+                                  "'kula-ctl upgrade unblock'.\n");
     }
     ctl_print(&out);
 }
@@ -398,6 +401,14 @@ upgrade_run(struct ctl *ctl)
         code = raise_level(ctl, state, level, is_unblock);
         freeReplyObject(state);
         state = NULL;
+        if (is_unblock && code == CTL_REFUSED)
+            fprintf(stderr, "Run this at the node that waits.\n");
+        /* The state would name the blockers of the next level. */
+        if (is_unblock && code == CTL_OK && !ctl->is_json) {
+            printf("Raised the ring to feature level %d.\n",
+                   FEATURE_LEVEL_FLOOR);
+            return CTL_OK;
+        }
         if (code == CTL_OK) code = peer_request(ctl, 1, words, &state);
         if (code == CTL_OK) (void)take_newer_state(ctl, &state);
     }

@@ -29,6 +29,7 @@ def force_the_raise(node, is_late=False):
         await_stalled_raise(node)
     forced = node.ctl("upgrade", "unblock", "--yes")
     assert forced.returncode == 0, forced.stdout + forced.stderr
+    assert is_late or "Raised the ring" in forced.stdout
 
 
 @pytest.fixture
@@ -41,6 +42,8 @@ def waiting_ring(make_ring):
         await_stalled_raise(node)
     for node in ring[:2]:
         assert level(node) < FLOOR_LEVEL
+        assert ADVICE in node.ctl("upgrade", "status").stdout
+        assert "waits to raise" in " ".join(node.ctl("status").stdout.split())
         for command in ("GET", "counter"), ("INCR", "counter"):
             with pytest.raises(redis.BusyLoadingError):
                 node.call(*command)

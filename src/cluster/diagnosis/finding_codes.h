@@ -70,6 +70,7 @@
     X(BUS_ON_LOOPBACK, "bus-on-loopback", "setup")                             \
     X(BUS_NOT_CALLED, "bus-not-called", "setup")                               \
     X(NO_RING_YET, "no-ring-yet", "setup")                                     \
+    X(LEVEL_TOO_LOW, "level-too-low", "setup")                                 \
     X(OTHER_RING_CALLS, "other-ring-calls", "setup")                           \
     X(ADDRESS_SHARED, "address-shared", "setup")                               \
     X(SEEDS_OUTDATED, "seeds-outdated", "setup")                               \

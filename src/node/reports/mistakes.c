@@ -6,6 +6,7 @@
  * figure that keeps changing, because each new text is logged.
  */
 #include "node/reports/mistakes.h"
+#include "node/services/settings/floor.h"
 
 #include "base/err.h"
 #include "base/hash.h"
@@ -402,6 +403,21 @@ check_founding(struct mistakes *all, const struct founding_state *state)
             "be the founder. See the status of that node.");
 }
 
+static void
+check_floor(struct mistakes *all)
+{
+    const char *blocker = floor_blocker(all->worker->node->ring);
+
+    if (blocker[0] != '\0' &&
+        all->worker->env->now_ms - all->started_ms >= PATIENCE_MS)
+        add_remedy(add(all, FINDING_LEVEL_TOO_LOW,
+                       "This node serves nothing: it waits to raise the ring "
+                       "to feature level %d, and %s",
+                       FEATURE_LEVEL_FLOOR, blocker),
+                   "Start that member. If it is stopped for good, run "
+                   "'kula-ctl upgrade unblock' at this node.");
+}
+
 /* A stray node that merely calls this ring does its clients no harm. */
 static void
 check_rivals(struct mistakes *all, const struct founding_state *state)
@@ -729,6 +745,7 @@ check_ring(struct mistakes *all, char host[MEMBER_ADDRESS_MAX + 1])
 
     check_rivals(all, &state);
     check_founding(all, &state);
+    check_floor(all);
     check_members(all);
     check_seeds(all, !has_peers);
     check_seeds_left(all);

@@ -95,7 +95,8 @@ CASE(floor, a_missing_member_keeps_the_others_loading_until_it_starts)
     for (uint32_t i = 0; i < 2; i++) {
         cr_expect(pump_is_loading(&pump, i));
         cr_expect(eq(u32, feature_level(ring_of(&pump, i)), 11));
-        cr_expect(has_logged(&pump, i, "(h:6002) is unreachable. Start that"));
+        cr_expect(strstr(floor_blocker(ring_of(&pump, i)),
+                         "(h:6002) is unreachable") != NULL);
     }
     pump_run(&pump, 2, FIRST | SECOND, "secret");
     cr_expect(pump_until(&pump, pump_is_whole, 20000));
@@ -224,7 +225,8 @@ CASE(floor, settings_that_a_dead_member_has_named_do_not_block_for_ever)
     for (uint32_t i = 0; i < 2; i++)
         ring_of(&pump, i)->members->heard_settings_version = UINT64_MAX;
     pump_time(&pump, 30000);
-    cr_expect(has_logged(&pump, 0, "kula-ctl upgrade unblock"));
+    cr_expect(strstr(floor_blocker(ring_of(&pump, 0)), "is unreachable") !=
+              NULL);
     SAYS(pump_client(&pump, 0, 1), "KULA.FEATURE UNBLOCK", "+OK\r\n");
     pump_time(&pump, 10000);
     for (uint32_t i = 0; i < 2; i++) {

@@ -9,12 +9,12 @@
 
 #include <stdio.h>
 
-enum { FIRST_ADVICE_MS = 2000, ADVICE_MS = 60 * 1000, LINE_BYTES = 768 };
+enum { LINE_BYTES = 128 };
 
 struct floor {
     _Atomic bool is_forced, has_old_peer;
     char old_peer[MEMBER_ADDRESS_MAX + 16]; /* constant once has_old_peer */
-    int64_t advice_ms;
+    char blocker[FEATURE_BLOCKER_BYTES];    /* at the last tick; worker 0 */
 };
 
 /* Directives that had no effect below a level. */
@@ -64,22 +64,10 @@ floor_old_peer(const struct ring *ring)
     return state_of(ring)->has_old_peer ? state_of(ring)->old_peer : NULL;
 }
 
-static void
-advise(struct ring *ring, const char *blocker, int64_t now_ms)
+const char *
+floor_blocker(const struct ring *ring)
 {
-    struct floor *floor = state_of(ring);
-    char line[LINE_BYTES];
-
-    if (floor->advice_ms == 0) floor->advice_ms = now_ms + FIRST_ADVICE_MS;
-    if (now_ms < floor->advice_ms) return;
-    floor->advice_ms = now_ms + ADVICE_MS;
-    (void)snprintf(
-        line, sizeof(line),
-        "upgrade: this node waits to raise the ring to feature level %d, "
-        "because %s. Start that member. If it is stopped for good, run "
-        "'kula-ctl upgrade unblock' at this node",
-        FEATURE_LEVEL_FLOOR, blocker);
-    ring_log(ring, line);
+    return state_of(ring)->blocker;
 }
 
 static void
@@ -121,10 +109,11 @@ floor_tick(struct worker *worker)
 {
     struct ring *ring = worker_ring(worker);
     const struct cmd_env *env = worker_env(worker);
-    char blocker[FEATURE_BLOCKER_BYTES] = "";
+    char *blocker = state_of(ring)->blocker;
     uint32_t before, index = 0;
     bool is_due;
 
+    blocker[0] = '\0';
     if (!floor_is_awaited(ring) || floor_old_peer(ring) != NULL) return;
     ring_enter(worker);
     before = feature_level(ring);
@@ -140,7 +129,6 @@ floor_tick(struct worker *worker)
         feature_propose(ring, FEATURE_LEVEL_FLOOR);
     }
     ring_leave(worker);
-    if (blocker[0] != '\0') advise(ring, blocker, env->now_ms);
     if (!is_due || !agreed_take(worker)) return;
     pinned_refresh(worker);
     log_raise(ring, before);

@@ -23,6 +23,8 @@ void floor_force(struct ring *ring);
 void floor_note_old_peer(struct ring *ring, const char *address);
 /* Return that address if the ring is below the floor, or NULL. */
 const char *floor_old_peer(const struct ring *ring);
+/* Describe the member that the raise waits for, or return "". Worker 0. */
+const char *floor_blocker(const struct ring *ring);
 
 extern const struct service floor_service;
 

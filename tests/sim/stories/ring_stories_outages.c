@@ -338,6 +338,7 @@ CASE(ring_outages, an_abandoned_write_is_not_sent_again)
     uint32_t node = scene.others[0];
     struct sim_conn *conn;
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     cut_for(&scene, 0);
     sim_send_together(sim, true);
     conn = send_unheard(sim, node, BYTES_LIT("SET k late\r\n"));

@@ -192,6 +192,7 @@ CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
     uint32_t node = scene.others[0];
     char key[16], line[32];
 
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     cut_for(&scene, LONG_MS);
     delay_delivery(&scene, LARGE_VALUES, key);
     (void)snprintf(line, sizeof(line), "HSET %s f v", key);

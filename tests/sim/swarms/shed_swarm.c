@@ -387,6 +387,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
                                      .log = world.has_log ? &log : NULL});
     if (is_noisy) sim_be_noisy(world.sim);
     past_live(world.sim, world.nodes, NULL, 0, &world.verdict);
+    sim_set_setting(world.sim, SETTING_SLOPPY_QUORUM, "2");
     settle(&world);
     for (uint32_t node = 0; node < world.nodes; node++)
         limit_memory(&world, node);

@@ -1,6 +1,7 @@
 #include "coord/op_outbox.h"
 
 #include "base/err.h"
+#include "base/glob.h"
 #include "base/hash.h"
 #include "cluster/replication/host/access.h"
 #include "cluster/replication/log/pin.h"
@@ -8,6 +9,10 @@
 #include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
 #include "redis/command/notify.h"
+#include "redis/command/pubsub.h"
+#include "redis/command/scripting.h"
+#include "redis/command/txn/nested.h"
+#include "redis/command/txn/packed.h"
 #include "redis/pubsub/lanes.h"
 
 enum {
@@ -76,12 +81,75 @@ author_of(const struct coord *coord, const struct op *op,
                                 hash_plain(bytes_of(name, sizeof(name)))};
 }
 
+static void
+send_gap(struct coord *coord, enum gap_cause cause, uint8_t tag,
+         struct bytes channel)
+{
+    const struct item gap = {
+        .type = ITEM_GAP, .tag = tag, .number = cause, .name = channel};
+
+    hub_send_gap(coord->env->shared->hub, &gap, coord_now(coord));
+}
+
+/* A script can also take the command's name from its arguments. */
+static bool
+script_may_publish(const struct cmd_env *env,
+                   const struct named_command *script)
+{
+    for (uint32_t i = 3; i < script->arg_count; i++) {
+        if (glob_match(BYTES_LIT("*publish"), script->args[i], true))
+            return true;
+    }
+    return env->shared->scripting->may_publish(env, script->spec,
+                                               script->args[1]);
+}
+
+static void
+report_command(struct coord *coord, enum gap_cause cause,
+               const struct named_command *command)
+{
+    enum topic_kind kind;
+
+    if (pubsub_publishes(command->spec, &kind)) {
+        send_gap(coord, cause, (uint8_t)kind, command->args[1]);
+    } else if (nested_is_script(command->spec) &&
+               script_may_publish(coord->env, command)) {
+        send_gap(coord, cause, GAP_ANY_TOPIC, BYTES_LIT(""));
+    }
+}
+
+/* A batch has no messages, because a command that publishes runs alone. */
+static void
+report_messages(struct coord *coord, enum gap_cause cause,
+                const struct cmd_call *call)
+{
+    struct named_command command = {call->spec, call->args, call->arg_count, 0};
+    struct packed_reader reader;
+
+    if (call->spec->run != packed_run) {
+        report_command(coord, cause, &command);
+    } else if (packed_open(&reader, call)) {
+        while (packed_next_command(&reader, &command))
+            report_command(coord, cause, &command);
+    }
+}
+
 void
 op_outbox_rejoin(struct coord *coord, struct op *op,
-                 const struct local_set *local)
+                 const struct cmd_call *call, const struct local_set *local)
 {
-    struct lane_author author = author_of(coord, op, local);
+    bool is_inherited = op->set.request.since != rset_info(local->log).tenure;
+    struct lane_author author;
 
+    if (is_inherited &&
+        (notify_listening(coord->env) & ~(uint32_t)HUB_TRACKING))
+        send_gap(coord, GAP_INHERITED, GAP_ANY_EVENT, BYTES_LIT(""));
+    if (!op->set.publishes_in_log) { /* they were in the reply that is lost */
+        report_messages(coord, GAP_DROPPED, call);
+        return;
+    }
+    if (is_inherited) report_messages(coord, GAP_INHERITED, call);
+    author = author_of(coord, op, local);
     ASSERT(op->place == NULL);
     op->place = lanes_join(coord->env->shared->hub, author.request);
     (void)item_put(&op->outbox, &(struct item){.type = ITEM_TENURE,
@@ -145,7 +213,7 @@ unpin_if_arrived(struct coord *coord, struct hub *hub)
 static void
 leave_place(struct op *op)
 {
-    if (op->must_fill) lanes_fill(op->place, BYTES_LIT(""));
+    if (op->must_fill) lanes_abandon(op->place, buf_bytes(&op->outbox));
     lanes_leave(op->place);
     op->place = NULL;
     op->must_fill = false;

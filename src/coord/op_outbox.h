@@ -22,8 +22,10 @@
 #include "coord/state.h"
 #include "redis/pubsub/lanes.h"
 
-/* An earlier attempt has run, and its messages may be on their way. */
+/* An earlier attempt has run. Its messages and events may be on their way, or
+ * lost, and the log does not have them. */
 void op_outbox_rejoin(struct coord *coord, struct op *op,
+                      const struct cmd_call *call,
                       const struct local_set *local);
 /* After op_outbox_finish(), with publishes_in_log or OP_DELEGATED: return true
  * if the reply may leave. `receipt` starts as zero, and is kept between calls.
@@ -35,7 +37,8 @@ void op_outbox_add(struct op *op, struct bytes items);
 /* The op's entry is being appended, under the locks of the sets and its slots.
  */
 void op_outbox_reserve(const struct execution *exec);
-/* The execution does not count. Only its invalidations are kept. */
+/* The execution does not count, or is in doubt. Only its invalidations are
+ * kept. If it has an entry, the subscribers of the rest are disconnected. */
 void op_outbox_void(struct op *op);
 /* If tracking has just begun, mark the open writes as having run before. Call
  * before a write executes, or it would be marked too. */

@@ -88,7 +88,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint8_t seed[32];
     const struct hub_wire wire = {has_room, check_packet, NULL};
-    const struct hub_member member = {PEER, HUB_REACHABLE, false};
+    const struct hub_member member = {.node = PEER, .reach = HUB_REACHABLE};
     const struct bytes name = BYTES_LIT("*");
     struct wire_reader input = wire_reader(bytes_of(data, size));
     struct hub_signals signals = {0};

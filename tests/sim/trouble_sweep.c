@@ -399,7 +399,7 @@ limit_ms(const struct cell *cell, enum sweep_kind kind)
     return limit->most_ms;
 }
 
-/* A new primary may drop the messages that wait on its predecessor's links. */
+/* A new primary lacks the messages of its predecessor's scripts. */
 static bool
 may_unsubscribe(const struct cell *cell, uint32_t node)
 {
@@ -408,11 +408,10 @@ may_unsubscribe(const struct cell *cell, uint32_t node)
         (node == cell->node || node == cell->writer_node))
         return true;
     if (is_cell(cell, "cut/*")) return node == cell->node || node == cell->peer;
-    return is_cell(cell, "narrow/primary/*") ||
+    return cell->changes > 0 || is_cell(cell, "narrow/primary/*") ||
            (is_troubled(cell, node) && cell->trouble->ends_process);
 }
 
-/* A script that is under way at a change of primary may publish nothing. */
 static void
 check_messages(struct cell *cell, uint32_t node)
 {
@@ -428,7 +427,7 @@ check_messages(struct cell *cell, uint32_t node)
                                                  SWEEP_PUBLISHING_SCRIPT);
 
         if (is_troubled(cell, from) && cell->trouble->ends_process) continue;
-        CHECK(cell, plain == 0 && scripted <= cell->changes,
+        CHECK(cell, plain == 0 && scripted == 0,
               "node %u missed %u plain and %u scripts' messages from node %u",
               node, plain, scripted, from);
     }

@@ -108,6 +108,8 @@ lose(struct worker *worker, struct bus_link *link)
         redial(worker, &link->peer->dial, link);
         if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
             atomic_fetch_add(&worker->node->ring->failures.links_lost, 1);
+            if (!link->is_silent)
+                messages_link_reset(worker, link->peer->number);
             ring_unreachable(worker, link->peer);
         }
     }

@@ -462,6 +462,10 @@ messages_frame(struct worker *worker, struct bus_link *link,
 {
     struct hub_received received;
 
+    hub_note_run(hub_of(worker), link->number,
+                 (struct hub_run){link->link.peer_life.nonce,
+                                  link->peer_level == FEATURE_LEVEL_12},
+                 time_of(worker));
     hub_receive(hub_of(worker), link->number, frame->payload, time_of(worker),
                 &received);
     if (link->peer_close != CLOSE_NONE) /* an ACK may follow CLOSING */
@@ -474,6 +478,12 @@ messages_frame(struct worker *worker, struct bus_link *link,
     buf_deinit(&received.settings);
     if (received.ack.flags != 0)
         write_packet(worker, &link->link, &received.ack);
+}
+
+void
+messages_link_reset(struct worker *worker, uint32_t node)
+{
+    hub_note_reset(hub_of(worker), node, worker->env->now_ms);
 }
 
 static bool
@@ -522,7 +532,8 @@ report_members(struct worker *worker)
         members[count++] =
             (struct hub_member){(uint16_t)node, reach_of(ring, node),
                                 ring_view_dc(ring->view, node) !=
-                                    ring_view_dc(ring->view, ring->view->self)};
+                                    ring_view_dc(ring->view, ring->view->self),
+                                bus->peers[i]->is_gone};
     }
     atomic_store(&worker->node->own_number, ring->view->self);
     read_events(worker->node); /* a joining node has just learnt them */
@@ -531,6 +542,24 @@ report_members(struct worker *worker)
                                     members, count},
                  time_of(worker));
     mem_free(members);
+}
+
+static void
+report_primaries(struct worker *worker)
+{
+    const struct sets *sets = sets_of(worker->node);
+    bool leads[RING_NUMBERS] = {false}, are_elected = true;
+
+    if (sets == NULL ||
+        sets_status(sets)->changes == worker->messages.primaries)
+        return;
+    worker->messages.primaries = sets_status(sets)->changes;
+    for (uint32_t slot = 0; slot < worker->node->ring->view->slot_count;
+         slot++) {
+        leads[sets_primary(sets, slot)] = true;
+        are_elected &= sets_is_ordered(sets, slot);
+    }
+    hub_set_primaries(hub_of(worker), leads, are_elected, worker->env->now_ms);
 }
 
 static void
@@ -604,6 +633,7 @@ messages_tick(struct worker *worker)
     pushes_end_moved(worker, &worker->messages.shards_version);
     if (worker->index != 0) return;
     read_events(node);
+    report_primaries(worker);
     hub_trim_tracked(node->shared.hub,
                      (uint64_t)settings_int(node->shared.settings,
                                             SETTING_TRACKING_TABLE_MAX_KEYS));

@@ -185,6 +185,13 @@ run_spublish(struct cmd_call *call)
     publish(call, TOPIC_SHARD);
 }
 
+bool
+pubsub_publishes(const struct cmd_spec *spec, enum topic_kind *kind)
+{
+    *kind = spec->run == run_spublish ? TOPIC_SHARD : TOPIC_CHANNEL;
+    return spec->run == run_publish || spec->run == run_spublish;
+}
+
 /* ---- PUBSUB: a cluster client adds up the replies of all nodes ---- */
 
 struct listing {

@@ -5,12 +5,15 @@
 #define REDIS_COMMAND_PUBSUB_H
 
 #include "redis/command/command.h"
+#include "redis/pubsub/topics.h"
 
 #define PUBSUB_LOADING_ERROR                                                   \
     "LOADING this node does not know the ring's subscribers yet"
 
 /* Return true for SUBSCRIBE, UNSUBSCRIBE and their variants. Accepts NULL. */
 bool pubsub_changes_subscriptions(const struct cmd_spec *spec);
+/* Return true for PUBLISH and SPUBLISH, and set the kind of their channel. */
+bool pubsub_publishes(const struct cmd_spec *spec, enum topic_kind *kind);
 /* Return true if a subscribed RESP2 client may send the command. */
 bool pubsub_allows(const struct cmd_spec *spec);
 

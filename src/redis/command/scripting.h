@@ -43,6 +43,10 @@ struct scripting {
     /* The same, or its source shows that it cannot write. */
     bool (*only_reads)(const struct cmd_env *env, const struct cmd_spec *spec,
                        struct bytes argument);
+    /* Return false if that script is known here, and its source or library does
+     * not contain the word "publish". */
+    bool (*may_publish)(const struct cmd_env *env, const struct cmd_spec *spec,
+                        struct bytes argument);
     void (*stats)(const struct cmd_call *call, struct scripting_stats *stats);
 };
 

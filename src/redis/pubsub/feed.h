@@ -30,13 +30,16 @@ enum feed_flag {
     FEED_GAP = 2,     /* in an ACK */
     FEED_BUSY = 4,    /* in an ACK: publishers are to wait */
     FEED_LAGGING = 8, /* with data: scripts have not waited for it */
+    FEED_BEHIND = 16, /* with data: nor has PUBLISH */
 };
 
 struct feed_packet {
     uint8_t flags;
     uint32_t round;
     uint64_t epoch, echo, offset;
-    uint64_t ticket; /* in an ACK: that of the last ITEM_SYNC */
+    /* In an ACK: that of the last ITEM_SYNC. With data: the serial of the
+     * sender's next message, or 0 from release 1.0. */
+    uint64_t ticket;
     struct bytes data;
 };
 

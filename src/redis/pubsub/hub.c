@@ -68,7 +68,6 @@ hub_free(struct hub *hub)
         topics_remove_holder(&hub->topics, &peer->interests);
         feed_deinit(&peer->feed);
         buf_deinit(&peer->marks);
-        buf_deinit(&peer->outdated);
         mem_free(peer);
     }
     ASSERT(chain_is_empty(&hub->lanes) && hub->lane_bytes == 0);
@@ -136,12 +135,16 @@ change_interest(struct hub *hub, struct interest *interest, bool is_added)
     struct item item = {.type = ITEM_INTEREST,
                         .tag = (uint8_t)topic->kind,
                         .name = topic->name};
+    struct chain *link;
 
     interest->count += is_added ? 1 : UINT64_MAX;
     item.number = hub_route_count(topic, true);
     if (is_added && item.number == 1) hub->local_topics[topic->kind]++;
     if (item.number == 0) hub->local_topics[topic->kind]--;
-    hub_route_to_peers(hub, &item);
+    CHAIN_FOR(link, &hub->peers) {
+        item.client = PEER_OF(link)->run.echo;
+        hub_route_to_peer(hub, PEER_OF(link), &item);
+    }
     if (interest->count == 0) topics_remove(&hub->topics, interest);
     hub_route_update_listening(hub);
 }
@@ -356,6 +359,10 @@ hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
     CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
         has_topic |= kind == TOPIC_CHANNEL &&
                      glob_match(TOPIC_OF(link)->name, channel, false);
+    if (!is_unknown && !has_topic) {
+        hub->item_serial++;
+        late_note_message(hub, channel);
+    }
     lock_drop(&hub->lock);
     return is_unknown || has_topic;
 }

@@ -85,7 +85,8 @@ void hub_trim_tracked(struct hub *hub, uint64_t most);
 uint64_t hub_receivers(struct hub *hub, enum topic_kind kind,
                        struct bytes channel);
 /* Return false if it is certain that no node has a subscriber for the channel,
- * reachable or not. That needs open feeds: see hub_activate(). */
+ * reachable or not. That needs open feeds: see hub_activate(). The message then
+ * counts as sent. */
 bool hub_may_be_heard(struct hub *hub, enum topic_kind kind,
                       struct bytes channel);
 /* With is_local, these two leave out the subscribers of other nodes. */
@@ -136,6 +137,8 @@ struct hub_sent hub_publish(struct hub *hub, enum topic_kind kind,
 struct hub_sent hub_send(struct hub *hub, struct bytes items,
                          struct hub_route route);
 void hub_send_one(struct hub *hub, const struct item *item);
+/* Send an ITEM_GAP, which disconnects the subscribers that it concerns. */
+void hub_send_gap(struct hub *hub, const struct item *gap, int64_t now_ms);
 /* Send an ITEM_NOTICE. Return false if its client is known to be gone. */
 bool hub_notify(struct hub *hub, const struct item *notice);
 /* Tell the tracking clients of another node that they may have missed
@@ -170,7 +173,8 @@ struct hub_time {
 struct hub_member {
     uint16_t node;
     enum hub_reach reach;
-    bool is_far; /* in another data centre */
+    bool is_far;  /* in another data centre */
+    bool is_gone; /* removed from the ring */
 };
 
 struct hub_ring {
@@ -181,6 +185,22 @@ struct hub_ring {
 };
 
 void hub_set_ring(struct hub *hub, const struct hub_ring *ring,
+                  struct hub_time time);
+/* `leads` says for each node's number whether it is the primary of any slot.
+ * Unless all slots have an elected one, no peer counts as replaced. */
+void hub_set_primaries(struct hub *hub, const bool leads[], bool are_elected,
+                       int64_t now_ms);
+/* A link to that node has broken without a silence, as when it is killed. */
+void hub_note_reset(struct hub *hub, uint32_t node, int64_t now_ms);
+
+/* A process run of another node. */
+struct hub_run {
+    uint64_t nonce;
+    bool is_old; /* release 1.0, which sends no ITEM_GAP */
+};
+
+/* Call it before hub_receive(), with the sender of the frame. */
+void hub_note_run(struct hub *hub, uint32_t node, struct hub_run run,
                   struct hub_time time);
 /* Any worker calls it before its turn, if signals.awake_ms is HUB_AWAKE_MS old.
  * That is how the hub notices that the process was frozen. */

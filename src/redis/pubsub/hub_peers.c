@@ -5,8 +5,6 @@
  */
 #include "redis/pubsub/hub_state.h"
 
-#include "base/memory.h"
-
 enum {
     RETRY_MS = 20,    /* while there is no link */
     BUSY_POLL_MS = 2, /* while the peer is busy */
@@ -107,7 +105,6 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
 {
     if (was_open) loss_note_end(hub, peer, acked);
     if (!peer->is_member) loss_drop_stale(hub, peer);
-    buf_deinit(&peer->outdated);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = peer->is_closing = false;
     arrival_reset(hub, peer);
@@ -148,6 +145,7 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
             struct item item = {.type = ITEM_INTEREST,
                                 .tag = (uint8_t)kind,
                                 .number = hub_route_count(TOPIC_OF(link), true),
+                                .client = peer->run.echo,
                                 .name = TOPIC_OF(link)->name};
 
             if (item.number > 0) hub_route_to_peer(hub, peer, &item);
@@ -155,21 +153,6 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
     }
     peer->snapshot_bytes = feed_backlog(&peer->feed);
     hub_route_ship_soon(hub);
-}
-
-static struct hub_peer *
-add_peer(struct hub *hub, uint32_t node, struct hub_time time)
-{
-    struct hub_peer *peer = hub->by_node[node];
-
-    if (peer != NULL) return peer;
-    peer = hub->by_node[node] = mem_must_zero(sizeof(*peer));
-    peer->node = node;
-    peer->is_new = true;
-    holder_init(&peer->interests, true);
-    chain_append(&hub->peers, &peer->in_hub);
-    feed_restart(&peer->feed, time.now_ms, time.wall_us);
-    return peer;
 }
 
 static void
@@ -180,6 +163,7 @@ set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
     if (peer->reach == HUB_REACHABLE) peer->is_heard = false;
     if (reach == HUB_REACHABLE) {
         peer->is_new = peer->is_late = peer->is_overdue = false;
+        peer->is_closing &= feed_is_open(&peer->feed); /* else no ACK ends it */
         peer->excused_ms = time.now_ms;
         hub->unheard_until_ms = time.now_ms + FEED_SILENCE_MS;
     }
@@ -202,7 +186,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     if (hub->is_joining || ring->is_joining) waking_begin(hub, time.now_ms);
     hub->is_joining = ring->is_joining;
     for (i = 0; i < ring->count; i++) {
-        add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
+        hub_add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
         by_node[members[i].node] = &members[i];
         has_far_peer |= members[i].is_far;
     }
@@ -211,6 +195,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
         struct hub_peer *peer = PEER_OF(link);
         const struct hub_member *member = by_node[peer->node];
 
+        failover_note_reach(hub, peer, member, time.now_ms);
         peer->is_member = member != NULL;
         set_reach(hub, peer, member != NULL ? member->reach : HUB_SILENT, time);
         if (member == NULL) loss_drop_stale(hub, peer);
@@ -265,26 +250,97 @@ hub_close(struct hub *hub)
 void
 hub_note_closing(struct hub *hub, uint32_t node)
 {
+    struct hub_peer *peer;
+
     lock_take(&hub->lock);
-    if (hub->by_node[node] != NULL) hub->by_node[node]->is_closing = true;
+    peer = hub->by_node[node];
+    if (peer != NULL) {
+        peer->is_closing = peer->run.is_stopping = true;
+        peer->run.stopping_ms = atomic_load(&hub->signals->awake_ms);
+    }
     arrival_wake(hub);
     update_signals(hub);
     lock_drop(&hub->lock);
 }
 
+/* ---- gaps ---- */
+
+static bool
+is_scope(uint8_t tag)
+{
+    return tag == GAP_ANY_EVENT || tag == GAP_ANY_TOPIC;
+}
+
+/* `peer` is NULL for a gap that this node reports. */
+static void
+take_gap(struct hub *hub, const struct hub_peer *peer, const struct item *gap,
+         int64_t now_ms)
+{
+    uint64_t ticket = gap->number == GAP_INHERITED
+                          ? failover_ticket(hub, now_ms)
+                          : atomic_load(&hub->signals->confirmed);
+
+    if (gap->number == GAP_LATE && peer != NULL) {
+        loss_close_topic(hub, loss_topic_of(hub, gap), 0,
+                         late_ticket(hub, peer));
+    } else if (is_scope(gap->tag)) {
+        loss_close(hub, (enum gap_scope)gap->tag, 0, ticket);
+    } else {
+        hub_route_gap(hub, gap, peer != NULL, ticket);
+    }
+}
+
+void
+hub_send_gap(struct hub *hub, const struct item *gap, int64_t now_ms)
+{
+    struct chain *link;
+
+    lock_take(&hub->lock);
+    take_gap(hub, NULL, gap, now_ms);
+    CHAIN_FOR(link, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+
+        if (!is_scope(gap->tag)) break; /* its channel has decided */
+        hub_route_to_peer(hub, peer, gap);
+        if (gap->tag == GAP_ANY_TOPIC) peer->gap_end = hub_peer_end(peer);
+    }
+    lock_drop(&hub->lock);
+}
+
+static void
+report_late(struct hub *hub, struct hub_peer *peer, struct interest *interest)
+{
+    hub_route_to_peer(hub, peer,
+                      &(struct item){.type = ITEM_GAP,
+                                     .tag = (uint8_t)interest->topic->kind,
+                                     .number = GAP_LATE,
+                                     .name = interest->topic->name});
+    interest->mark = hub_peer_end(peer);
+}
+
 /* ---- receiving ---- */
 
 static void
-set_interest(struct hub *hub, struct hub_peer *peer, const struct item *item)
+set_interest(struct hub *hub, struct hub_peer *peer, const struct item *item,
+             int64_t now_ms)
 {
     struct interest *interest;
+    bool is_new;
 
     if (item->tag >= TOPIC_KEY) return;
+    late_note_writes(hub, now_ms);
+    is_new = topics_interest(&hub->topics, loss_topic_of(hub, item),
+                             &peer->interests) == NULL;
     interest = topics_add(&hub->topics, (enum topic_kind)item->tag, item->name,
                           &peer->interests);
     if (interest == NULL) return;
     interest->count = min_u64(item->number, UINT32_MAX);
-    if (item->number == 0) topics_remove(&hub->topics, interest);
+    if (item->number == 0) {
+        topics_remove(&hub->topics, interest);
+    } else if (is_new && !peer->run.is_old &&
+               late_has_missed(hub, interest->topic, item->client)) {
+        report_late(hub, peer, interest);
+    }
     hub_route_update_listening(hub);
 }
 
@@ -318,15 +374,15 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
         hub->dropped++;
         return;
     }
-    if (is_of_lane && hub_route_is_outdated(hub, item))
-        loss_note_outdated(peer, item, now_ms);
+    if (item->type == ITEM_MESSAGE) failover_note_message(peer, item, now_ms);
     switch (item->type) {
-    case ITEM_INTEREST: set_interest(hub, peer, item); break;
+    case ITEM_INTEREST: set_interest(hub, peer, item, now_ms); break;
     case ITEM_SYNC:
         if (peer->seen_ticket == 0) loss_drop_stale(hub, peer);
         peer->seen_ticket = item->number;
         break;
     case ITEM_LOSS: loss_receive(hub, peer, item); break;
+    case ITEM_GAP: take_gap(hub, peer, item, now_ms); break;
     case ITEM_NOTICE: pass_notice(hub, peer, item); break;
     case ITEM_SETTING:
         if (item->data.size <= HUB_SETTING_BYTES_MAX)
@@ -349,12 +405,10 @@ on_data(struct hub *hub, struct hub_peer *peer,
 
     while ((result = item_read(&rest, &item)) == ITEM_READ)
         take_item(hub, peer, &item, now_ms, received);
-    /* If a former primary went on without this node, it has answered for the
-     * dropped messages. It says so only after they have left. */
-    if (packet->flags & FEED_LAGGING) loss_report_outdated(hub, peer);
-    if (now_ms >= peer->outdated_ms + FEED_SILENCE_MS &&
-        !hub_peer_is_silent(peer))
-        buf_deinit(&peer->outdated);
+    peer->run.flags = packet->flags;
+    if (feed_is_current(&peer->feed, packet) &&
+        peer->acked_ticket >= atomic_load(&hub->signals->confirmed))
+        peer->run.echo = packet->ticket;
     if (result == ITEM_MALFORMED) {
         rest.size = 0;
         peer->is_broken = true;
@@ -390,7 +444,14 @@ on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
     } else if (peer->acked_ticket < atomic_load(&hub->signals->confirmed)) {
         hub_route_flush(hub, FLUSH_MISSED, peer->acked_ticket + 1);
     }
+    peer->late_ticket = late_ticket(hub, peer);
+    /* Release 1.0 does not tell what these subscribers have missed. */
+    if (peer->run.is_old && !peer->run.is_stopping &&
+        peer->late_ticket > peer->run.known_ticket)
+        loss_close(hub, GAP_ANY_TOPIC, peer->run.known_ticket + 1,
+                   peer->late_ticket);
     peer->acked_ticket = packet->ticket;
+    peer->run.known_ticket = max_u64(packet->ticket, peer->late_ticket);
     peer->is_late = false;
 }
 
@@ -423,7 +484,8 @@ hub_receive(struct hub *hub, uint32_t node, struct bytes payload,
     *received = (struct hub_received){0};
     if (node >= RING_NUMBERS || !feed_packet_read(payload, &packet)) return;
     lock_take(&hub->lock);
-    peer = add_peer(hub, node, time);
+    peer = hub_add_peer(hub, node, time);
+    failover_note_packet(peer, time.now_ms);
     admit(hub, peer, &packet, time.now_ms);
     if (packet.flags & FEED_ACK) {
         on_ack(hub, peer, &packet, time.now_ms);
@@ -453,6 +515,8 @@ keep_lease(struct hub *hub, struct hub_peer *peer, struct hub_time time)
     if (!is_wanted && !is_open) return false;
     if (peer->is_broken || time.now_ms >= expiry_ms(peer)) {
         peer->is_late = !is_open;
+        if (is_open && time.now_ms >= expiry_ms(peer))
+            failover_note_expiry(hub, peer);
         give_up(hub, peer, time);
     }
     return is_wanted || feed_is_open(&peer->feed);
@@ -478,6 +542,8 @@ ship_to(struct hub *hub, struct hub_peer *peer, const struct hub_wire *wire,
         if (!wire->has_room(wire->self, peer->node)) return now_ms + RETRY_MS;
         if (!feed_next(feed, now_ms, &packet)) break;
         if (peer->is_lagging) packet.flags |= FEED_LAGGING;
+        if (peer->is_behind) packet.flags |= FEED_BEHIND;
+        packet.ticket = hub->item_serial + 1;
         wire->send(wire->self, peer->node, &packet);
     }
     return (int64_t)min_u64((uint64_t)feed->heartbeat_ms,
@@ -491,6 +557,7 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
     struct chain *link;
 
     lock_take(&hub->lock);
+    late_note_writes(hub, time.now_ms);
     /* A ring that is founded again counts from the start. */
     if (hub->primary.until_ms == 0)
         hub->primary.until_ms = time.now_ms + FEED_LEASE_MS + FEED_SILENCE_MS;

@@ -6,10 +6,25 @@
 
 #include "base/err.h"
 #include "base/glob.h"
+#include "base/memory.h"
 #include "base/number.h"
-#include "config/events.h"
 
 /* ---- queues and feeds ---- */
+
+struct hub_peer *
+hub_add_peer(struct hub *hub, uint32_t node, struct hub_time time)
+{
+    struct hub_peer *peer = hub->by_node[node];
+
+    if (peer != NULL) return peer;
+    peer = hub->by_node[node] = mem_must_zero(sizeof(*peer));
+    peer->node = node;
+    peer->is_new = true;
+    holder_init(&peer->interests, true);
+    chain_append(&hub->peers, &peer->in_hub);
+    feed_restart(&peer->feed, time.now_ms, time.wall_us);
+    return peer;
+}
 
 bool
 hub_route_to_worker(struct hub *hub, uint32_t worker, const struct item *item)
@@ -78,7 +93,7 @@ hub_route_update_listening(struct hub *hub)
     uint32_t listening = 0;
 
     if (counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] > 0 &&
-        (hub->events & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)))
+        hub_has_events(hub))
         listening = hub->events;
     if (counts[TOPIC_PREFIX] + counts[TOPIC_ANY_KEY] > 0)
         listening |= HUB_TRACKING;
@@ -116,6 +131,9 @@ struct delivery {
     const struct hub_route *route;
     struct hub_sent *sent;
     bool is_awaited; /* a message, and not that of an event */
+    /* Of a message that is dropped, or an ITEM_GAP: the last ticket of the
+     * subscriptions that lose it. */
+    uint64_t ticket;
 };
 
 static void
@@ -154,6 +172,11 @@ deliver_to_worker(struct hub *hub, struct interest *interest,
                          .data = delivery->item->data};
 
     if (topic->kind == TOPIC_ANY_KEY) return; /* hub->tracked says who */
+    if (delivery->item->type == ITEM_GAP)
+        match = (struct item){.type = ITEM_LOSS,
+                              .tag = (uint8_t)topic->kind,
+                              .number = delivery->ticket,
+                              .name = topic->name};
     if (!hub_route_to_worker(hub, (uint32_t)(worker - hub->workers), &match) &&
         topic->kind != TOPIC_PREFIX)
         interest->mark = HUB_DISCARDED;
@@ -185,8 +208,8 @@ deliver(struct hub *hub, const struct topic *topic,
 
 /* ---- messages and events ---- */
 
-bool
-hub_route_is_outdated(const struct hub *hub, const struct item *item)
+static bool
+is_outdated(const struct hub *hub, const struct item *item)
 {
     return item->client != hub->primary.generation
                ? item->client < hub->primary.generation
@@ -197,7 +220,7 @@ hub_route_is_outdated(const struct hub *hub, const struct item *item)
 static bool
 take_tenure(struct hub *hub, const struct item *item)
 {
-    if (hub_route_is_outdated(hub, item)) return false;
+    if (is_outdated(hub, item)) return false;
     if (item->client != hub->primary.generation ||
         item->number != hub->primary.tenure)
         hub->primary.ticket = hub->ticket;
@@ -208,23 +231,53 @@ take_tenure(struct hub *hub, const struct item *item)
 }
 
 static void
-route_message(struct hub *hub, const struct delivery *delivery)
+deliver_to_channel(struct hub *hub, const struct delivery *delivery)
 {
     const struct item *item = delivery->item;
     enum topic_kind kind = (enum topic_kind)item->tag;
     struct chain *link;
 
     if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
-    if (item->number != 0 && !take_tenure(hub, item)) {
-        hub->dropped++;
-        return;
-    }
     hub->item_serial++;
+    if (!delivery->route->is_local) late_note_message(hub, item->name);
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
     if (kind == TOPIC_SHARD) return;
     CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
         if (glob_match(TOPIC_OF(link)->name, item->name, false))
             deliver(hub, TOPIC_OF(link), delivery);
+    }
+}
+
+void
+hub_route_gap(struct hub *hub, const struct item *gap, bool is_local,
+              uint64_t ticket)
+{
+    const struct hub_route route = {.is_local = is_local};
+    struct hub_sent sent = {0};
+
+    deliver_to_channel(hub,
+                       &(struct delivery){gap, &route, &sent, false, ticket});
+}
+
+static void
+route_message(struct hub *hub, const struct delivery *delivery)
+{
+    const struct item *item = delivery->item;
+    uint64_t ticket = delivery->ticket;
+
+    if (ticket == 0 && item->number != 0 && !take_tenure(hub, item)) {
+        hub->dropped++;
+        ticket = hub->primary.ticket;
+    }
+    if (ticket == 0) {
+        deliver_to_channel(hub, delivery);
+    } else {
+        hub_route_gap(hub,
+                      &(struct item){.type = ITEM_GAP,
+                                     .tag = item->tag,
+                                     .number = GAP_DROPPED,
+                                     .name = item->name},
+                      delivery->route->is_local, ticket);
     }
 }
 
@@ -246,8 +299,9 @@ publish_event(struct hub *hub, const struct delivery *delivery,
     buf_must_add(channel, "__:", 3);
     buf_must_add(channel, suffix.data, suffix.size);
     message.name = buf_bytes(channel);
-    route_message(hub, &(struct delivery){&message, delivery->route,
-                                          delivery->sent, false});
+    route_message(hub,
+                  &(struct delivery){&message, delivery->route, delivery->sent,
+                                     false, delivery->ticket});
     if (channel->room > FEED_PACKET_BYTES) buf_deinit(channel);
 }
 
@@ -264,6 +318,21 @@ route_event(struct hub *hub, const struct delivery *delivery)
     if (hub->events & EVENTS_KEYEVENT) {
         publish_event(hub, delivery, BYTES_LIT("__keyevent@"), item->data,
                       item->name);
+    }
+}
+
+void
+hub_route_dropped(struct hub *hub, struct bytes items, uint32_t types)
+{
+    const struct hub_route route = {.types = types};
+    struct hub_sent sent = {0};
+    struct item item;
+    const struct delivery delivery = {&item, &route, &sent, false, hub->ticket};
+
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_EVENT) route_event(hub, &delivery);
+        if (item.type == ITEM_MESSAGE && (types & ITEM_BIT(ITEM_MESSAGE)))
+            route_message(hub, &delivery);
     }
 }
 
@@ -399,7 +468,7 @@ hub_route_item(struct hub *hub, const struct item *item,
                const struct hub_route *route, struct hub_sent *sent)
 {
     const struct delivery delivery = {item, route, sent,
-                                      item->type == ITEM_MESSAGE};
+                                      item->type == ITEM_MESSAGE, 0};
 
     if (item->type >= 32 || !(route->types & ITEM_BIT(item->type))) return;
     switch (item->type) {

@@ -6,6 +6,7 @@
 #define REDIS_PUBSUB_HUB_STATE_H
 
 #include "base/lock.h"
+#include "config/events.h"
 #include "redis/pubsub/hub.h"
 #include "ring/map.h"
 
@@ -24,6 +25,33 @@ struct hub_worker {
     struct buf queue;
     uint64_t ticket; /* the last that it asked for */
     bool has_overflowed;
+};
+
+/* What is known of a peer's present process run. It outlasts the feeds. A time
+ * of 0 means never. */
+struct peer_run {
+    uint64_t nonce, former_nonce;
+    int64_t heard_ms, published_ms, event_ms; /* its last packet of each kind */
+    int64_t led_ms;      /* when it last ceased to be a primary */
+    int64_t returned_ms; /* when it last became reachable as a primary */
+    int64_t reset_ms, stopping_ms;
+    uint64_t reset_ticket; /* hub.ticket when its healthy link broke, or 0 */
+    uint64_t known_ticket; /* the last that it has acknowledged on any feed */
+    uint64_t echo;         /* see late.c */
+    uint8_t flags;         /* of its last data packet */
+    bool is_old, leads, has_left;
+    bool has_lane;    /* it has sent a lane's message */
+    bool is_stopping; /* as is_closing, but also after the feed's end */
+    bool is_buried;   /* see failover_bury() */
+};
+
+enum { LATE_BUCKETS = 1024, LATE_HEAD_BYTES = 4 };
+
+/* The serials of this node's last messages; see late.c. */
+struct late_table {
+    uint64_t channels[LATE_BUCKETS];
+    uint64_t heads[LATE_BUCKETS]; /* by a channel's first bytes, for patterns */
+    uint64_t any, event;
 };
 
 struct hub_peer {
@@ -51,9 +79,9 @@ struct hub_peer {
     bool is_behind, is_lagging, is_overdue;
     int64_t excused_ms; /* a delay before this time does not count */
     struct buf marks;
-    /* loss.c: its dropped messages, without payloads, and the last's time */
-    struct buf outdated;
-    int64_t outdated_ms;
+    uint64_t gap_end;     /* like a mark, for the last GAP_ANY_TOPIC */
+    uint64_t late_ticket; /* the last that was confirmed without it */
+    struct peer_run run;
 };
 
 struct hub {
@@ -97,6 +125,14 @@ struct hub {
         int64_t until_ms;
         struct buf items;
     } waking;
+    struct {
+        uint64_t ticket;
+        int64_t until_ms;
+    } failover; /* of the last primary that has died */
+    /* By gap_scope: no subscription up to this ticket is left. */
+    uint64_t closed_tickets[2];
+    bool leads; /* this node is a primary */
+    struct late_table late;
     uint32_t worker_count;
     struct hub_worker workers[64];
 };
@@ -126,6 +162,49 @@ hub_peer_end(const struct hub_peer *peer)
     if (!feed_is_open(&peer->feed) || peer->is_broken) return HUB_DISCARDED;
     return peer->feed.acked + feed_backlog(&peer->feed);
 }
+
+static inline bool
+hub_has_events(const struct hub *hub)
+{
+    return (hub->events & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) != 0;
+}
+
+#define HUB_EVENT_HEAD BYTES_LIT("__key")
+
+static inline bool
+hub_is_event_channel(struct bytes name)
+{
+    return name.size >= HUB_EVENT_HEAD.size &&
+           bytes_equal(bytes_of(name.data, HUB_EVENT_HEAD.size),
+                       HUB_EVENT_HEAD);
+}
+
+/* Return the bytes with which every channel of the topic begins. */
+static inline struct bytes
+hub_literal_head(const struct topic *topic)
+{
+    size_t size = 0;
+
+    if (topic->kind != TOPIC_PATTERN) return topic->name;
+    while (size < topic->name.size &&
+           strchr("*?[\\", topic->name.data[size]) == NULL)
+        size++;
+    return bytes_of(topic->name.data, size);
+}
+
+static inline bool
+hub_may_match_event(const struct topic *topic)
+{
+    struct bytes head = hub_literal_head(topic);
+
+    if (topic->kind == TOPIC_PATTERN && head.size < HUB_EVENT_HEAD.size)
+        return bytes_equal(head, bytes_of(HUB_EVENT_HEAD.data, head.size));
+    return topic->kind <= TOPIC_PATTERN && hub_is_event_channel(head);
+}
+
+/* Find or create the peer. */
+struct hub_peer *hub_add_peer(struct hub *hub, uint32_t node,
+                              struct hub_time time);
 
 /* The current message has been routed to the peer. */
 void arrival_mark(struct hub *hub, struct hub_peer *peer,
@@ -166,17 +245,44 @@ void loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked);
 void loss_report(struct hub *hub, struct hub_peer *peer);
 /* Remove the interests that the peer's present feed has not named. */
 void loss_drop_stale(struct hub *hub, struct hub_peer *peer);
+/* Return the topic that an item's tag and name give, or NULL. */
+const struct topic *loss_topic_of(const struct hub *hub,
+                                  const struct item *item);
 /* Pass a peer's ITEM_LOSS to the workers. */
 void loss_receive(struct hub *hub, const struct hub_peer *peer,
                   const struct item *loss);
-/* Remember that a former primary's message is dropped. */
-void loss_note_outdated(struct hub_peer *peer, const struct item *message,
-                        int64_t now_ms);
-/* Tell the workers of those messages, and forget them. */
-void loss_report_outdated(struct hub *hub, struct hub_peer *peer);
+/* Tell the workers of a topic's loss, for the subscriptions with tickets from
+ * `first` to `last`. `topic` may be NULL. */
+void loss_close_topic(struct hub *hub, const struct topic *topic,
+                      uint64_t first, uint64_t last);
+/* The same for all topics of a scope. */
+void loss_close(struct hub *hub, enum gap_scope scope, uint64_t first,
+                uint64_t last);
 /* Append the losses of a queue that has overflowed. Return false without
  * memory. */
 bool loss_report_overflow(struct hub_worker *worker);
+
+/* The peer's run has ended. This takes effect once for each run. */
+void failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
+/* Call it before the peer is updated. `member` is NULL if it is none. */
+void failover_note_reach(struct hub *hub, struct hub_peer *peer,
+                         const struct hub_member *member, int64_t now_ms);
+/* The lease of the peer's open feed has expired. */
+void failover_note_expiry(struct hub *hub, const struct hub_peer *peer);
+void failover_note_packet(struct hub_peer *peer, int64_t now_ms);
+void failover_note_message(struct hub_peer *peer, const struct item *message,
+                           int64_t now_ms);
+/* Return the last ticket that GAP_INHERITED concerns now, or 0. */
+uint64_t failover_ticket(const struct hub *hub, int64_t now_ms);
+
+/* This node sends a message with the present item_serial. */
+void late_note_message(struct hub *hub, struct bytes channel);
+/* Call it regularly, and before an interest of a peer is added. */
+void late_note_writes(struct hub *hub, int64_t now_ms);
+bool late_has_missed(const struct hub *hub, const struct topic *topic,
+                     uint64_t echo);
+/* Return the last ticket that was confirmed without the peer. */
+uint64_t late_ticket(const struct hub *hub, const struct hub_peer *peer);
 
 static inline void
 hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)
@@ -218,8 +324,12 @@ void hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
 void hub_route_to_peers(struct hub *hub, const struct item *item);
 bool hub_route_is_congested(const struct hub_peer *peer);
 bool hub_route_has_full_queue(const struct hub *hub);
-/* Return true if a successor of the item's primary has been heard. */
-bool hub_route_is_outdated(const struct hub *hub, const struct item *item);
+/* Route an ITEM_GAP like a message on its channel. Here, it concerns the
+ * subscriptions up to `ticket`. */
+void hub_route_gap(struct hub *hub, const struct item *gap, bool is_local,
+                   uint64_t ticket);
+/* Route GAP_DROPPED in place of those items that have one of the `types`. */
+void hub_route_dropped(struct hub *hub, struct bytes items, uint32_t types);
 /* Call it after topics have come or gone. */
 void hub_route_update_listening(struct hub *hub);
 

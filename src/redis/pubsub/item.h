@@ -24,7 +24,8 @@ enum item_type {
      * began with a ticket from `client` to `number`. If a feed has failed or
      * opened, data: its node's number, as a little-endian u32. */
     ITEM_FLUSH = 4,
-    /* tag: enum topic_kind; name; number: the node's subscribers, or 0 */
+    /* tag: enum topic_kind; name; number: the node's subscribers, or 0;
+     * client: the echo of late.c */
     ITEM_INTEREST = 5,
     ITEM_SYNC = 6, /* number: a ticket, to be acknowledged */
     /* For `client`, from the tracking client `number`. tag: enum notice_kind */
@@ -37,9 +38,23 @@ enum item_type {
      * primaries are dropped from now on. */
     ITEM_TENURE = 10,
     /* tag: enum topic_kind; name: a topic whose messages were discarded. In a
-     * queue, number: the last ticket of the subscriptions that it concerns. */
+     * queue, it is for the subscriptions with a ticket from `client` to
+     * `number`. */
     ITEM_LOSS = 11,
+    /* A message may never come. number: enum gap_cause; tag: enum topic_kind,
+     * with a name, or enum gap_scope. Release 1.0 skips it. */
+    ITEM_GAP = 12,
 };
+
+enum gap_cause {
+    GAP_DROPPED = 0, /* name: the message's channel */
+    /* The same, but only if a primary has failed. One that lives delivers the
+     * message, or reports it as dropped. */
+    GAP_INHERITED = 1,
+    GAP_LATE = 2, /* name: a topic that the sender has learned of too late */
+};
+
+enum gap_scope { GAP_ANY_EVENT = 64, GAP_ANY_TOPIC = 65 };
 
 enum flush_cause {
     FLUSH_COMMAND = 0, /* FLUSHDB or FLUSHALL */

@@ -6,7 +6,6 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "config/events.h"
 #include "redis/pubsub/hub_state.h"
 
 struct lane {
@@ -21,6 +20,7 @@ struct lane_place {
     struct lane_author author; /* zero: it has no messages */
     struct buf items;          /* not empty: it is filled */
     uint32_t users, types;
+    bool is_after_freeze;
     struct hub_sent sent;
 };
 
@@ -45,6 +45,7 @@ lanes_reserve(struct hub *hub, uint64_t set)
     *place = (struct lane_place){
         .hub = hub, .users = 1, .types = ITEM_BIT(ITEM_EVENT)};
     lock_take(&hub->lock);
+    place->is_after_freeze = hub->waking.is_on;
     if ((place->lane = find_lane(hub, set)) == NULL) {
         place->lane = mem_must(sizeof(*place->lane));
         place->lane->set = set;
@@ -128,9 +129,22 @@ lanes_fill(struct lane_place *place, struct bytes items)
         hub->lane_bytes += sizeof(*place) + place->items.room;
     } else {
         hub->dropped += items.size > 0;
+        hub_route_dropped(hub, items, place->types);
         send_place(hub, place, BYTES_LIT(""));
     }
     lock_drop(&hub->lock);
+}
+
+void
+lanes_abandon(struct lane_place *place, struct bytes items)
+{
+    lock_take(&place->hub->lock);
+    /* After a freeze, the successor has run the write again. If it has the
+     * entry after all, it sends GAP_INHERITED. */
+    if (!place->is_after_freeze)
+        hub_route_dropped(place->hub, items, place->types);
+    lock_drop(&place->hub->lock);
+    lanes_fill(place, BYTES_LIT(""));
 }
 
 void
@@ -185,8 +199,7 @@ lanes_admit(struct hub *hub, int64_t now_ms)
 bool
 lanes_admit_events(struct hub *hub, int64_t now_ms)
 {
-    if (LIKELY(now_ms >= hub->started_until_ms) ||
-        !(hub->events & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) ||
+    if (LIKELY(now_ms >= hub->started_until_ms) || !hub_has_events(hub) ||
         atomic_load(&hub->signals->is_synced))
         return true;
     hub_activate(hub);

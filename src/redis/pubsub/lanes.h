@@ -15,6 +15,9 @@ struct lane_place;
 struct lane_place *lanes_reserve(struct hub *hub, uint64_t set);
 /* Take the events among `items`. Call it exactly once, or the lane stops. */
 void lanes_fill(struct lane_place *place, struct bytes items);
+/* Instead of that, if this node cannot tell whether the entry will commit:
+ * disconnect the subscribers of those items. */
+void lanes_abandon(struct lane_place *place, struct bytes items);
 void lanes_leave(struct lane_place *place);
 /* Send events of no command, behind the places that are reserved. */
 void lanes_send(struct hub *hub, uint64_t set, struct bytes events);

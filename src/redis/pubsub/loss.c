@@ -11,8 +11,6 @@
  */
 #include "redis/pubsub/hub_state.h"
 
-#include "base/glob.h"
-
 static struct item
 loss_of(const struct topic *topic, uint64_t ticket)
 {
@@ -28,6 +26,7 @@ loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked)
 {
     struct chain *link, *next;
 
+    peer->gap_end = peer->gap_end > acked ? HUB_DISCARDED : 0;
     CHAIN_FOR_SAFE(link, next, &peer->interests.interests) {
         struct interest *interest = INTEREST_IN_HOLDER(link);
 
@@ -49,10 +48,12 @@ loss_report(struct hub *hub, struct hub_peer *peer)
         struct interest *interest = INTEREST_IN_HOLDER(link);
         struct item loss = loss_of(interest->topic, 0);
 
-        if (interest->mark != HUB_DISCARDED) continue;
+        if (interest->mark != HUB_DISCARDED && peer->gap_end != HUB_DISCARDED)
+            continue;
         hub_route_to_peer(hub, peer, &loss);
         interest->mark = hub_peer_end(peer);
     }
+    peer->gap_end = 0;
 }
 
 void
@@ -67,13 +68,15 @@ loss_drop_stale(struct hub *hub, struct hub_peer *peer)
     hub_route_update_listening(hub);
 }
 
-static void
-tell_workers(struct hub *hub, const struct topic *topic, uint64_t ticket)
+void
+loss_close_topic(struct hub *hub, const struct topic *topic, uint64_t first,
+                 uint64_t last)
 {
     struct item loss;
 
     if (topic == NULL || topic->kind >= TOPIC_PREFIX) return;
-    loss = loss_of(topic, ticket);
+    loss = loss_of(topic, last);
+    loss.client = first;
     for (uint32_t i = 0; i < hub->worker_count; i++) {
         struct interest *interest =
             topics_interest(&hub->topics, topic, &hub->workers[i].interests);
@@ -83,8 +86,8 @@ tell_workers(struct hub *hub, const struct topic *topic, uint64_t ticket)
     }
 }
 
-static const struct topic *
-topic_of(const struct hub *hub, const struct item *item)
+const struct topic *
+loss_topic_of(const struct hub *hub, const struct item *item)
 {
     if (item->tag >= TOPIC_KINDS) return NULL;
     return topics_find(&hub->topics, (enum topic_kind)item->tag, item->name);
@@ -96,37 +99,25 @@ void
 loss_receive(struct hub *hub, const struct hub_peer *peer,
              const struct item *loss)
 {
-    tell_workers(hub, topic_of(hub, loss), peer->opened_ticket);
+    loss_close_topic(hub, loss_topic_of(hub, loss), 0, peer->opened_ticket);
 }
 
+/* A failover can repeat its report for each of many writes. */
 void
-loss_note_outdated(struct hub_peer *peer, const struct item *message,
-                   int64_t now_ms)
+loss_close(struct hub *hub, enum gap_scope scope, uint64_t first, uint64_t last)
 {
-    struct item name = {
-        .type = ITEM_MESSAGE, .tag = message->tag, .name = message->name};
-
-    /* Without an ACK, the sender reports the loss. */
-    peer->is_broken |= !item_put(&peer->outdated, &name);
-    peer->outdated_ms = now_ms;
-}
-
-void
-loss_report_outdated(struct hub *hub, struct hub_peer *peer)
-{
-    struct bytes rest = buf_bytes(&peer->outdated);
-    struct item message;
+    uint64_t *closed = &hub->closed_tickets[scope - GAP_ANY_EVENT];
     struct chain *link;
 
-    while (item_read(&rest, &message) == ITEM_READ) {
-        tell_workers(hub, topic_of(hub, &message), hub->primary.ticket);
-        if (message.tag != TOPIC_CHANNEL) continue;
-        CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
-            if (glob_match(TOPIC_OF(link)->name, message.name, false))
-                tell_workers(hub, TOPIC_OF(link), hub->primary.ticket);
+    if (last <= *closed || (scope == GAP_ANY_EVENT && !hub_has_events(hub)))
+        return;
+    if (first == 0) *closed = last;
+    for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
+        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+            if (scope == GAP_ANY_TOPIC || hub_may_match_event(TOPIC_OF(link)))
+                loss_close_topic(hub, TOPIC_OF(link), first, last);
         }
     }
-    buf_deinit(&peer->outdated);
 }
 
 bool

@@ -1,5 +1,6 @@
 #include "redis/script/scripts.h"
 
+#include "base/glob.h"
 #include "base/memory.h"
 #include "config/renames.h"
 #include "redis/command/scripting.h"
@@ -65,6 +66,35 @@ has_no_writes(const struct cmd_env *env, const struct cmd_spec *spec,
     return (flags_of(env, spec, argument) & SCRIPT_NO_WRITES) != 0;
 }
 
+static bool
+names_publish(struct bytes source)
+{
+    return glob_match(BYTES_LIT("*publish*"), source, true);
+}
+
+static bool
+may_publish(const struct cmd_env *env, const struct cmd_spec *spec,
+            struct bytes argument)
+{
+    const struct function *function;
+    struct script *script = NULL;
+    struct wire_reader reader;
+    struct sha1 sha1;
+    bool may;
+
+    if (scripting_is_eval(spec)) return names_publish(argument);
+    if (!scripting_is_evalsha(spec)) {
+        function = functions_find(&state_of(env)->functions, argument);
+        return function == NULL ||
+               names_publish(functions_open(function->library->value, &reader));
+    }
+    if (sha1_parse(argument, &sha1))
+        script = cache_find(&env->shared->scripts->cache, &sha1, NULL);
+    may = script == NULL || names_publish(script->source);
+    cache_release(script);
+    return may;
+}
+
 static uint64_t
 lua_bytes(const struct scripts *scripts)
 {
@@ -112,6 +142,7 @@ static const struct scripting scripting = {
     .function_stats = fcall_stats,
     .has_no_writes = has_no_writes,
     .only_reads = only_reads,
+    .may_publish = may_publish,
     .stats = gather_stats,
 };
 

@@ -84,6 +84,12 @@ CASE(pauses, a_primary_that_wakes_reports_no_eviction_that_fails)
     (void)sim_run_for(s.sim, 5000);
     has_keys(s.sim, s.home, 50, "v");
     peer_close(writer);
+    /* The eviction ran outside a turn, so the node had not noticed its freeze.
+     */
+    HEARS_NOTHING(s.listener);
+    cr_expect(sim_is_closed(s.listener->conn));
+    peer_close(s.listener);
+    s.listener = peer_open(s.sim, s.far, 0);
     scene_end(&s);
 }
 

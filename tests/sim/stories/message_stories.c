@@ -441,9 +441,11 @@ CASE(messages, those_of_a_former_primary_do_not_come_late)
     peer_send(s.sender, SCRIPT("c") "\nPUBLISH c 2");
     (void)sim_run_for(s.sim, 50);
     sim_partition(s.sim, 1U << s.primary, 7 ^ 1U << s.primary);
-    HEARS(s.listener, "message c 2");
+    (void)sim_run_for(s.sim, 3000);
     sim_heal(s.sim);
-    cr_expect(eq(str, peer_next(s.listener, 3000), ""));
+    while (*peer_next(s.listener, 3000) != '\0')
+        cr_expect(eq(str, s.listener->text, "message c 2"));
+    cr_expect(sim_is_closed(s.listener->conn));
     scene_end(&s);
 }
 

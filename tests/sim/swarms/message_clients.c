@@ -12,8 +12,7 @@ enum {
     REST_MS = 1500,
     KEYLESS_KINDS = 3,
     SETS_MOST = 32,
-    UNNOTICED_MS = 500, /* until a sender knows that a node lags */
-    STALL_MS = 200,     /* with a stalled feed on top, a node lags */
+    STALL_MS = 200, /* with a stalled feed on top, a node lags */
 };
 
 struct leaders {
@@ -23,7 +22,6 @@ struct leaders {
 
 struct sent {
     uint32_t connection, kind, home;
-    int64_t sent_ms;
     struct leaders leaders; /* at that time */
     /* A bit for each subscriber. */
     uint32_t heard_by, hearers;
@@ -107,40 +105,12 @@ watch_primary(struct message_clients *all)
     all->is_calm &= leaders_of(all->world).tenures == all->tenures;
 }
 
-static uint64_t
-elections_of(const struct message_clients *all, uint32_t node)
-{
-    return sets_status(sim_sets(all->world->sim, node))->elections;
-}
-
-/* A deposed primary's tenure can be too short to be seen, so count instead. */
-static bool
-has_rival(const struct message_clients *all)
-{
-    uint64_t count = 0;
-
-    for (uint32_t i = 0; i < HOMES; i++) {
-        if (all->hearers >> i & 1)
-            count += elections_of(all, i) - all->elections[i];
-    }
-    return count > 1;
-}
-
 /* Return true if the primary sends it, and not the client's node. */
 static bool
 is_logged(const struct sent *sent)
 {
     return sent->kind >= KEYLESS_KINDS &&
            strstr(KINDS[sent->kind], "DBSIZE") == NULL;
-}
-
-static bool
-is_promised(const struct message_clients *all, const struct sent *sent)
-{
-    if (sent->kind < KEYLESS_KINDS || sent->has_one_primary) return true;
-    if (sent->is_event) return false;
-    return all->promise == PROMISE_ALL ||
-           (all->promise == PROMISE_UNTIL_RIVAL && !has_rival(all));
 }
 
 /* Return a bit for each subscriber that the node reaches late. */
@@ -214,7 +184,6 @@ take_reply(struct message_client *client, const char *text)
         sent->leaders.tenures != 0 &&
         sent->leaders.tenures == leaders_of(client->all->world).tenures;
     note_trouble(client->all, sent);
-    if (!is_promised(client->all, sent)) sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
 
@@ -300,7 +269,6 @@ send_any(struct message_client *client)
     struct sent sent = {.connection = client->connection,
                         .kind = roll(all, ARRAY_LEN(KINDS)),
                         .home = client->node,
-                        .sent_ms = sim_now_ms(all->world->sim),
                         .leaders = leaders_of(all->world),
                         .hearers = all->hearers};
     int64_t index = -1;
@@ -374,13 +342,11 @@ message_clients_begin(struct message_clients *all, bool is_calm)
     all->period++;
     all->is_calm = is_calm;
     all->hearers = (1U << HOMES) - 1;
-    all->promise = PROMISE_ALL;
     all->first = sent_count(all);
     all->tenures = leaders_of(all->world).tenures;
     for (uint32_t i = 0; i < HOMES; i++) {
         struct message_client *client = &all->subscribers[i];
 
-        all->elections[i] = elections_of(all, i);
         if (reconnects(all, client, i))
             send_lines(client, "PSUBSCRIBE *\n", -1);
         await_replies(client);
@@ -413,33 +379,10 @@ message_clients_rest(struct message_clients *all)
     (void)sim_run_for(all->world->sim, REST_MS);
 }
 
-void
-message_clients_note_death(struct message_clients *all, uint32_t node)
+bool
+message_clients_have_failed_over(const struct message_clients *all)
 {
-    for (uint32_t i = all->first; i < sent_count(all); i++) {
-        struct sent *sent = sent_at(all, i);
-
-        sent->hearers &= ~(1U << node);
-        if (sent->is_event ? sent->leaders.node == node
-                           : !is_logged(sent) && sent->home == node)
-            sent->hearers = 0;
-    }
-    all->hearers &= ~(1U << node);
-}
-
-void
-message_clients_note_healing(struct message_clients *all, int64_t began_ms)
-{
-    uint64_t tenures = leaders_of(all->world).tenures;
-
-    for (uint32_t i = all->first; i < sent_count(all); i++) {
-        struct sent *sent = sent_at(all, i);
-
-        if (is_logged(sent) && !sent->is_event &&
-            sent->sent_ms < began_ms + UNNOTICED_MS &&
-            sent->leaders.tenures != tenures)
-            sent->hearers &= ~sent->late_from_primary;
-    }
+    return leaders_of(all->world).tenures != all->tenures;
 }
 
 void

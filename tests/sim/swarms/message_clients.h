@@ -11,17 +11,7 @@
  * - No event arrives twice. In a calm period, each fits the state that the
  *   key's earlier events have left.
  * - Every answered message and event arrives, or the subscriber is
- *   disconnected. That takes a fault of over 20 s, or a broken link after which
- *   its node has dropped a former primary's message.
- *
- * These losses are excused, as in the manual:
- *
- * - A node dies with what it has not sent. That never includes the message of a
- *   script or transaction that it has answered as the primary.
- * - The primary changes during a write, and its successor answers. In a planned
- *   stop, that excuses a message only once there has been a second candidate.
- * - The primary is replaced while messages from the first half second of a
- *   fault are on their way, and the fault is a freeze or lasts under a second.
+ *   disconnected. message_swarm.c says which faults may disconnect it.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -29,13 +19,6 @@
 #include "sim/ordered_world.h"
 
 enum { HOMES = 3, SENDERS = 2 * HOMES, EVENT_KEYS = 8 };
-
-/* Whether the messages of a write must survive a change of primary. */
-enum promise {
-    PROMISE_ALL,
-    PROMISE_UNTIL_RIVAL, /* then as PROMISE_ONE_PRIMARY */
-    PROMISE_ONE_PRIMARY,
-};
 
 struct message_client {
     struct message_clients *all;
@@ -58,10 +41,8 @@ struct message_clients {
     /* For each node, a bit for each other that it reaches late. */
     uint32_t troubled[HOMES];
     int64_t stalled_ms[HOMES], lags_until_ms[HOMES]; /* by its threads */
-    uint64_t tenures;          /* at the start of the period */
-    uint64_t elections[HOMES]; /* in which each stood before the period */
+    uint64_t tenures; /* at the start of the period */
     bool is_calm;
-    enum promise promise;
     uint64_t numbers, events, expired, evicted; /* that were checked */
     uint64_t delayed, closed; /* messages promised in trouble; subscribers */
 };
@@ -73,11 +54,8 @@ void message_clients_work(struct message_clients *all, int64_t ms);
 void message_clients_wait(struct message_clients *all, int64_t ms);
 /* Wait for all replies and messages. */
 void message_clients_rest(struct message_clients *all);
-/* Excuse what a node that has died may not have sent. */
-void message_clients_note_death(struct message_clients *all, uint32_t node);
-/* Excuse what a former primary sent into the fault before it could notice. */
-void message_clients_note_healing(struct message_clients *all,
-                                  int64_t began_ms);
+/* Return true if some set has had a new primary in this period. */
+bool message_clients_have_failed_over(const struct message_clients *all);
 /* End a period, and check that only these nodes' subscribers were closed. */
 void message_clients_check_closed(struct message_clients *all, uint32_t nodes);
 void message_clients_end(struct message_clients *all);

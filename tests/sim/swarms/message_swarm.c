@@ -6,8 +6,7 @@
  */
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
-#include "node/services/service/api.h"
-#include "redis/pubsub/lanes.h"
+#include "redis/pubsub/feed.h"
 #include "sim/inside.h"
 #include "sim/swarms/message_clients.h"
 #include "sim/swarms/message_timers.h"
@@ -111,27 +110,17 @@ note_troubled(struct message_clients *clients, uint32_t node, uint32_t others)
     }
 }
 
-static uint64_t
-dropped_at(const struct ordered_world *world, uint32_t node)
-{
-    return lanes_dropped(node_shared(sim_node(world->sim, node))->hub);
-}
-
-/* Return the nodes whose subscribers the fault may have disconnected. `dropped`
- * has each node's count from before the fault. */
+/* Return the nodes whose subscribers the fault may have disconnected. */
 static uint32_t
-may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
-          int64_t ms, const uint64_t dropped[HOMES])
+may_close(const struct message_clients *clients, uint32_t fault, uint32_t node,
+          int64_t ms)
 {
-    uint32_t nodes = 0;
-
-    if (fault >= SHUTDOWN) return 1U << node;
     if (fault == RESET) return 0;
-    if (ms > OUTLASTED_MS) return ALL_HOMES;
-    for (uint32_t i = 0; i < HOMES && fault != PAUSE; i++) {
-        if (dropped_at(world, i) > dropped[i]) nodes |= 1U << i;
-    }
-    return nodes;
+    if (fault == SHUTDOWN) return 1U << node;
+    return fault == CRASH || ms > OUTLASTED_MS ||
+                   message_clients_have_failed_over(clients)
+               ? ALL_HOMES
+               : 0;
 }
 
 /* sim_call() would let the time pass unwatched, and the oracles would not know
@@ -168,7 +157,6 @@ inject(struct message_clients *clients, uint32_t fault, uint32_t node,
     case SHUTDOWN: shut_down(clients, node); break;
     default: sim_crash(sim, node, roll(clients->world, 2) == 0); break;
     }
-    if (fault == CRASH) message_clients_note_death(clients, node);
 }
 
 static void
@@ -176,11 +164,8 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
 {
     struct sim *sim = world->sim;
     uint32_t node = HOMES - 1, fault = roll(world, CRASH + 1);
-    int64_t ms = roll_duration(world), began_ms;
-    uint64_t dropped[HOMES];
+    int64_t ms = roll_duration(world);
 
-    for (uint32_t i = 0; i < HOMES; i++)
-        dropped[i] = dropped_at(world, i);
     message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
     while (node > 0 &&
            ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
@@ -191,22 +176,14 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     stall_feeds(world, node);
     message_clients_work(clients, 30);
     if (ms >= LONG_MS) clients->unchained = 1U << node;
-    if (fault != RESET)
-        clients->promise =
-            fault == SHUTDOWN ? PROMISE_UNTIL_RIVAL : PROMISE_ONE_PRIMARY;
-    began_ms = sim_now_ms(sim);
     inject(clients, fault, node, ms);
     work_for(clients, ms);
-    if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
-    if (ms < LONG_MS || fault == PAUSE)
-        message_clients_note_healing(clients, began_ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
         message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
-    message_clients_check_closed(clients,
-                                 may_close(world, fault, node, ms, dropped));
+    message_clients_check_closed(clients, may_close(clients, fault, node, ms));
     clients->unchained = 0;
     memset(clients->troubled, 0, sizeof(clients->troubled));
 }
@@ -226,7 +203,6 @@ run_division(struct ordered_world *world, struct message_clients *clients)
         message_clients_work(clients, 1);
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
-    clients->promise = PROMISE_ONE_PRIMARY;
     recover(world, clients);
     message_clients_check_closed(clients, 0);
 }

@@ -10,7 +10,7 @@ enum {
     TIMERS = 48,
     RENEW_MS = 400,
     AFTER_MS = 5000,    /* renewals and expiries go on after the freeze */
-    ELECTION_MS = 5000, /* an election excuses the expiries so near to it */
+    ELECTION_MS = 5000, /* an election excuses the fields so near to it */
 };
 
 struct timer {
@@ -131,7 +131,7 @@ renew_until(struct timers *timers, int64_t end_ms)
         timers->elections = count_elections(timers->world);
         for (uint32_t i = 0; i < TIMERS && timers->elections != before; i++)
             timers->all[i].is_excused |=
-                timers->all[i].due_ms > began_ms - ELECTION_MS &&
+                is_field(i) && timers->all[i].due_ms > began_ms - ELECTION_MS &&
                 timers->all[i].due_ms < sim_now_ms(sim) + 1000;
     }
 }

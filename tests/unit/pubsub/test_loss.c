@@ -23,7 +23,7 @@ has_no_room(void *self, uint32_t node)
 static void
 bench_init(struct bench *b)
 {
-    const struct hub_member member = {PEER, HUB_REACHABLE, false};
+    const struct hub_member member = {.node = PEER, .reach = HUB_REACHABLE};
 
     *b = (struct bench){.now_ms = 1};
     b->hub = hub_new(1, (uint8_t[32]){0}, &b->signals);
@@ -168,8 +168,9 @@ publish_mib(struct bench *b, const char *channel, int count)
 
 CASE(loss, silent_feeds_share_a_budget_and_the_largest_ends_first)
 {
-    const struct hub_member members[] = {{PEER, HUB_REACHABLE, false},
-                                         {PEER + 1, HUB_REACHABLE, false}};
+    const struct hub_member members[] = {
+        {.node = PEER, .reach = HUB_REACHABLE},
+        {.node = PEER + 1, .reach = HUB_REACHABLE}};
     const struct feed *small;
     struct bench b;
 

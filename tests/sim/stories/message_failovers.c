@@ -1,0 +1,249 @@
+/*
+ * Which subscribers a failover, a node's death or a late subscription
+ * disconnects, and which ones it must leave alone.
+ */
+#include "sim/stories/pubsub_client.h"
+
+#include "redis/pubsub/feed.h"
+
+#define TRANSACTION "MULTI\nINCR n\nPUBLISH done x\nEXEC"
+#define SCRIPT                                                                 \
+    "EVAL \"redis.call('INCR', 'n') redis.call('PUBLISH', 'done', 'x')\" 1 n"
+
+enum { DONE, EVENT, PLAIN, LISTENERS };
+
+static const char *const CHANNELS[] = {"done", "__keyspace@0__:n", "plain"};
+
+/* The publisher and the subscribers are at two nodes that do not lead "n". */
+struct scene {
+    struct sim *sim;
+    uint32_t all, primary, home, far;
+    struct peer *sender, *listeners[LISTENERS];
+};
+
+static struct peer *
+subscribe(struct scene *s, const char *command, const char *topic)
+{
+    struct peer *peer = peer_open(s->sim, s->far, 0);
+
+    peer_send(peer, "%s %s", command, topic);
+    cr_assert(strstr(peer_next(peer, RECOVERY_MS), "subscribe") != NULL);
+    return peer;
+}
+
+static struct scene
+scene_in(struct sim *sim, uint32_t nodes)
+{
+    struct scene s = {.sim = sim,
+                      .all = (1U << nodes) - 1,
+                      .primary = primary_of(sim, 0, nodes, "n")};
+
+    s.home = (s.primary + 1) % nodes;
+    s.far = (s.primary + 2) % nodes;
+    SAYS(sim, s.home, "CONFIG SET notify-keyspace-events K$", "+OK\r\n");
+    s.sender = peer_open(sim, s.home, 0);
+    for (int i = 0; i < LISTENERS; i++)
+        s.listeners[i] = subscribe(&s, "SUBSCRIBE", CHANNELS[i]);
+    ASKS(s.sender, "PUBLISH plain x", "1");
+    HEARS(s.listeners[PLAIN], "message plain x");
+    (void)sim_run_for(sim, 200);
+    return s;
+}
+
+static struct scene
+scene_new(void)
+{
+    return scene_in(ring_with_spares(3, 3, 1), 3);
+}
+
+/* `closed` has a bit for each listener that must have been disconnected. */
+static void
+scene_end(struct scene *s, uint32_t closed)
+{
+    (void)sim_run_for(s->sim, RECOVERY_MS);
+    for (int i = 0; i < LISTENERS; i++) {
+        cr_expect(sim_is_closed(s->listeners[i]->conn) == (closed >> i & 1),
+                  "%s", CHANNELS[i]);
+        peer_close(s->listeners[i]);
+    }
+    peer_close(s->sender);
+    sim_free(s->sim);
+}
+
+static void
+isolate(struct scene *s, uint32_t node)
+{
+    sim_partition(s->sim, 1U << node, s->all ^ 1U << node);
+}
+
+/* Return when the followers have the write, and the primary does not know. */
+static void
+leave_in_doubt(struct scene *s, const char *lines)
+{
+    for (uint32_t node = 0; s->all >> node != 0; node++) {
+        if (node != s->primary) sim_slow(s->sim, node, s->primary, 60);
+    }
+    peer_send(s->sender, "%s\nPING", lines);
+    (void)sim_run_for(s->sim, 100);
+}
+
+static void
+expect_answered_once(struct scene *s)
+{
+    while (strcmp(peer_next(s->sender, RECOVERY_MS), "PONG") != 0)
+        cr_assert(*s->sender->text != '\0' &&
+                  strstr(s->sender->text, "UNCERTAIN") == NULL);
+    ASKS(s->sender, "GET n", "1");
+}
+
+CASE(failovers, a_transaction_from_the_log_closes_its_channel_and_the_events)
+{
+    for (int is_silent = 0; is_silent < 2; is_silent++) {
+        struct scene s = scene_new();
+
+        leave_in_doubt(&s, TRANSACTION);
+        sim_crash(s.sim, s.primary, is_silent);
+        expect_answered_once(&s);
+        scene_end(&s, 1 << DONE | 1 << EVENT);
+    }
+}
+
+CASE(failovers, so_does_it_in_a_divided_ring)
+{
+    struct scene s = scene_in(five_nodes(&SLOPPY, 1), NODES);
+
+    leave_in_doubt(&s, TRANSACTION);
+    sim_crash(s.sim, s.primary, false);
+    expect_answered_once(&s);
+    scene_end(&s, 1 << DONE | 1 << EVENT);
+}
+
+CASE(failovers, a_script_that_may_have_published_closes_every_channel)
+{
+    struct scene s = scene_new();
+
+    /* A script's first run tries a batch, which takes a round trip more. */
+    ASKS(s.sender, SCRIPT "\nDEL n", "nil");
+    HEARS(s.sender, "1");
+    leave_in_doubt(&s, SCRIPT);
+    sim_crash(s.sim, s.primary, false);
+    expect_answered_once(&s);
+    scene_end(&s, (1 << LISTENERS) - 1);
+}
+
+CASE(failovers, other_scripts_and_plain_publishers_close_only_the_events)
+{
+    struct scene s = scene_new();
+
+    SAYS(s.sim, s.primary, "PUBLISH plain y", ":1\r\n");
+    leave_in_doubt(&s, "EVAL \"redis.call('INCR', 'n')\" 1 n");
+    sim_crash(s.sim, s.primary, false);
+    expect_answered_once(&s);
+    sim_start(s.sim, s.primary);
+    scene_end(&s, 1 << EVENT);
+}
+
+CASE(failovers, a_primary_that_dies_with_an_answered_event_closes_the_events)
+{
+    struct scene s = scene_new();
+
+    sim_cut(s.sim, s.primary, s.far, true);
+    ASKS(s.sender, "INCR n", "1");
+    sim_reset_between(s.sim, s.primary, s.far);
+    sim_crash(s.sim, s.primary, false);
+    (void)sim_run_for(s.sim, 3000);
+    sim_heal(s.sim);
+    sim_start(s.sim, s.primary);
+    scene_end(&s, 1 << EVENT);
+}
+
+CASE(failovers, a_killed_follower_and_a_stopped_primary_close_nobody)
+{
+    struct scene s = scene_new();
+
+    sim_crash(s.sim, s.home, false);
+    (void)sim_run_for(s.sim, 5000);
+    sim_start(s.sim, s.home);
+    (void)sim_run_for(s.sim, 5000);
+    SAYS(s.sim, s.primary, "INCR n", ":1\r\n");
+    sim_exit_when_stopped(s.sim);
+    sim_say(s.sim, s.primary, 0, "SHUTDOWN\n");
+    (void)sim_run_for(s.sim, 5000);
+    sim_start(s.sim, s.primary);
+    scene_end(&s, 0);
+}
+
+CASE(failovers, a_publisher_that_dies_in_a_partition_closes_every_channel)
+{
+    struct scene s = scene_new();
+
+    isolate(&s, s.home);
+    ASKS(s.sender, "PUBLISH done x", "1");
+    (void)sim_run_for(s.sim, 3000);
+    sim_crash(s.sim, s.home, false);
+    sim_heal(s.sim);
+    sim_start(s.sim, s.home);
+    scene_end(&s, (1 << LISTENERS) - 1);
+}
+
+CASE(failovers, a_subscription_in_a_partition_ends_only_if_it_missed_a_message)
+{
+    static const struct {
+        const char *command, *topic;
+        bool has_missed;
+    } LATE[] = {
+        {"SUBSCRIBE", "news", true},   {"SUBSCRIBE", "scripted", true},
+        {"PSUBSCRIBE", "news*", true}, {"PSUBSCRIBE", "n*", true},
+        {"SUBSCRIBE", "quiet", false}, {"PSUBSCRIBE", "quiet*", false},
+    };
+
+    for (int64_t ms = 1000; ms < 2 * FEED_LEASE_MS; ms *= 35) {
+        struct scene s = scene_new();
+        struct peer *late[ARRAY_LEN(LATE)];
+
+        ASKS(s.sender, "PUBLISH quiet x", "0");
+        (void)sim_run_for(s.sim, 2 * FEED_HEARTBEAT_MS);
+        isolate(&s, s.far);
+        for (size_t i = 0; i < ARRAY_LEN(LATE); i++)
+            late[i] = subscribe(&s, LATE[i].command, LATE[i].topic);
+        ASKS(s.sender, "PUBLISH news x", "0");
+        ASKS(s.sender,
+             "EVAL \"return redis.call('PUBLISH', 'scripted', 'x')\" 1 n", "0");
+        (void)sim_run_for(s.sim, ms);
+        sim_heal(s.sim);
+        (void)sim_run_for(s.sim, 5000);
+        for (size_t i = 0; i < ARRAY_LEN(LATE); i++) {
+            cr_expect(sim_is_closed(late[i]->conn) == LATE[i].has_missed, "%s",
+                      LATE[i].topic);
+            peer_close(late[i]);
+        }
+        scene_end(&s, 0);
+    }
+}
+
+/* The primary knows no subscriber, so its write makes no event. */
+CASE(failovers, so_does_the_first_subscription_to_events)
+{
+    struct scene s = scene_new();
+
+    for (int i = 0; i < LISTENERS; i++)
+        peer_close(s.listeners[i]);
+    (void)sim_run_for(s.sim, 1000);
+    isolate(&s, s.far);
+    for (int i = 0; i < LISTENERS; i++)
+        s.listeners[i] = subscribe(&s, "SUBSCRIBE", CHANNELS[i]);
+    ASKS(s.sender, "INCR n", "1");
+    sim_heal(s.sim);
+    scene_end(&s, 1 << EVENT);
+}
+
+CASE(failovers, a_healthy_ring_keeps_the_new_subscriber_of_a_busy_channel)
+{
+    struct scene s = scene_new();
+
+    peer_close(s.listeners[DONE]);
+    (void)sim_run_for(s.sim, 100);
+    ASKS(s.sender, "PUBLISH done x", "0");
+    s.listeners[DONE] = subscribe(&s, "SUBSCRIBE", CHANNELS[DONE]);
+    scene_end(&s, 0);
+}

@@ -307,8 +307,9 @@ CASE(losses, a_restarted_primary_sends_the_events_of_its_first_writes)
         ASKS(s.sender, "SET {n}e x", "OK");
     cr_assert(primary_of(s.sim, s.home, 3, "n") == s.primary);
     /* The write at the handover may be answered by the successor. */
-    for (; count > 1; count--)
-        HEARS(s.listeners[5], (char *)KINDS[5].push);
+    while (*peer_next(s.listeners[5], PROMPT_MS) != '\0')
+        count--;
+    cr_expect(count == 0 || sim_is_closed(s.listeners[5]->conn));
     scene_end(&s);
 }
 

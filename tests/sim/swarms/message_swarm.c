@@ -117,6 +117,8 @@ may_close(const struct message_clients *clients, uint32_t fault, uint32_t node,
 {
     if (fault == RESET) return 0;
     if (fault == SHUTDOWN) return 1U << node;
+    /* Without a chain, a script's messages are lost with its first reply. */
+    if (fault != PAUSE && clients->unchained != 0) return ALL_HOMES;
     return fault == CRASH || ms > OUTLASTED_MS ||
                    message_clients_have_failed_over(clients)
                ? ALL_HOMES

@@ -27,7 +27,8 @@ struct listener {
 struct timers {
     struct ordered_world *world;
     uint32_t frozen, home;
-    bool is_quiet; /* nothing expires before the freeze */
+    bool is_quiet;  /* nothing expires before the freeze */
+    bool has_doubt; /* a primary may have stepped down amid an expiry */
     uint64_t elections;
     struct timer all[TIMERS];
     struct listener listeners[ORDERED_NODES_MAX];
@@ -129,10 +130,13 @@ renew_until(struct timers *timers, int64_t end_ms)
             (void)set_ttl(timers, i, timers->all[i].ttl_ms);
         (void)sim_run(sim, next_ms < end_ms ? next_ms : end_ms);
         timers->elections = count_elections(timers->world);
-        for (uint32_t i = 0; i < TIMERS && timers->elections != before; i++)
+        for (uint32_t i = 0; i < TIMERS && timers->elections != before; i++) {
+            timers->has_doubt |= timers->all[i].due_ms > began_ms - 1000 &&
+                                 timers->all[i].due_ms < sim_now_ms(sim);
             timers->all[i].is_excused |=
                 is_field(i) && timers->all[i].due_ms > began_ms - ELECTION_MS &&
                 timers->all[i].due_ms < sim_now_ms(sim) + 1000;
+        }
     }
 }
 
@@ -192,7 +196,8 @@ check_listener(const struct timers *timers, uint32_t node)
             ordered_fail(timers->world,
                          "node %u gets the frozen node's message %u times",
                          node, listener->messages);
-    } else if (timers->is_quiet && node != timers->frozen) {
+    } else if (timers->is_quiet && !timers->has_doubt &&
+               node != timers->frozen) {
         ordered_fail(
             timers->world,
             "node %u closes its subscriber after the freeze of node %u", node,

@@ -95,13 +95,14 @@ def serves_get_and_set(node):
     for key in KEYS:
         wait_for(lambda: node.call("SET", key, "new"), f"a SET of {key}")
         assert node.call("GET", key) == "new"
-    assert "in-minority" not in codes(node)
+    assert "in-minority" not in str(node.call("KULA.STATUS"))
 
 
 def kill_and_use_the_rest(ring, dead):
     ring[0].client().mset(dict.fromkeys(KEYS, "old"))
     for key in KEYS:
-        wait_for(lambda: "they agree" in ring[0].ctl("ring", "--key", key).stdout)
+        wait_for(lambda: "they agree" in
+                 ring[0].ctl("ring", "--key", key).stdout)
     for node in dead:
         node.kill()
     rest = [node for node in ring if node not in dead]

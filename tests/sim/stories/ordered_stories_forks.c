@@ -20,6 +20,7 @@ start_some(struct sim_ring ring, uint32_t nodes, uint32_t started,
     world = (struct ordered_world){.nodes = nodes, .ring = ring, .log = log};
     ordered_start(&world, 1, 2, started, getenv("SIM_NOISY") != NULL);
     cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    sim_set_setting(world.sim, SETTING_SLOPPY_QUORUM, "2");
     return world.sim;
 }
 

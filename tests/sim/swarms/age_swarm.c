@@ -294,6 +294,8 @@ run_seed(struct plain *tally, uint64_t seed, struct calendar calendar,
     run.load.past = &run.past;
     if (is_noisy) sim_be_noisy(sim);
     sim_set_setting(sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "128kb");
+    /* so that both sides of a partition add shares to the counters */
+    sim_set_setting(sim, SETTING_SLOPPY_QUORUM, "2");
     past_settle(&run.past, "the start");
     age_load_day(&run.load, 0);
     age_probe_peaks(&run.load, &run.rows[0]);

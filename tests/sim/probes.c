@@ -133,6 +133,37 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
                 ring_view_overlap((uint32_t)__builtin_popcount(electors), w));
 }
 
+/* Return true if the settings let the node refuse its clients, because it has
+ * links to under half of the ring's owners, and of its data centre's. */
+static bool
+is_in_minority(const struct probes *probes, uint32_t self)
+{
+    struct sim *sim = probes->config.sim;
+    const struct ring_view *view = sim_ring_view(sim, self);
+    const struct ring_map *map = ring_view_map(view);
+    uint32_t owners = 0, linked = 0, local_owners = 0, local_linked = 0;
+
+    if (view->is_strict || view->write_quorum == 1 ||
+        view->sloppy_quorum != 0 || view->sloppy_majority != 0)
+        return false;
+    for (uint32_t number = 1; number < RING_NUMBERS; number++) {
+        bool is_linked = false;
+
+        if (!ring_map_has_member(map, number) ||
+            ring_map_owned(map, number) == 0)
+            continue;
+        for (uint32_t node = 0; node < probes->config.nodes; node++)
+            is_linked |= is_serving(sim, node) && are_linked(sim, self, node) &&
+                         sim_ring_view(sim, node)->self == number;
+        owners++;
+        linked += is_linked;
+        if (!ring_view_is_local_owner(view, number)) continue;
+        local_owners++;
+        local_linked += is_linked;
+    }
+    return 2 * linked < owners && 2 * local_linked < local_owners;
+}
+
 static void
 on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
 {
@@ -158,8 +189,9 @@ send_write(struct probes *probes, struct probe *probe)
     if (probe->conn == NULL) return;
     memset(probe->reply, 0, sizeof(probe->reply));
     probe->sent_ms = sim_now_ms(sim);
-    probe->must_succeed =
-        probes->config.checks_availability && reaches_quorum(probes, probe);
+    probe->must_succeed = probes->config.checks_availability &&
+                          reaches_quorum(probes, probe) &&
+                          !is_in_minority(probes, probe->node);
     (void)snprintf(line, sizeof(line), "%s %s %s\r\n",
                    is_delete ? "DEL" : "SET", probe->key,
                    is_delete           ? ""

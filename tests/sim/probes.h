@@ -7,7 +7,8 @@
  *
  * Order: if both writes were acknowledged, the second wins.
  * Availability: once the faults have not changed for some seconds, a write
- * succeeds through every node that reaches W owners of the key.
+ * succeeds through every node that reaches W owners of the key, and by default
+ * half of the ring.
  */
 #ifndef SIM_PROBES_H
 #define SIM_PROBES_H

@@ -124,9 +124,9 @@ def test_a_cut_off_zone_serves_nothing_until_it_is_told_to(make_ring):
             with pytest.raises(redis.ResponseError, match="NOQUORUM"):
                 ring[3].call(*command)
     assert "in-minority" in codes(ring[3])
-    offer = "config set sloppy-quorum 1"
+    offer = "set sloppy-quorum 1"
     assert ring[3].ctl("status").stdout.count(offer) == 1
-    ring[3].ctl(*offer.split())
+    ring[3].ctl("config", *offer.split())
     assert wait_for(lambda: ring[3].call("SET", "page", "cached"))
     ring.heal()
     ring.wait_healthy()

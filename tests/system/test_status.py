@@ -144,8 +144,7 @@ def test_partition_shows_both_sides_and_advises_no_removal(make_ring):
     wait_for(lambda: status(ring[0])["headline"].startswith(
         "reads and writes fail on all keys at cache-0; "))
     wait_for(lambda: "At cache-" in findings(ring[0], "working")[0]["text"])
-    assert {row["code"] for row in status(ring[0])["findings"]
-            if row["command"]} <= {"in-minority"}
+    assert not any(row["command"] for row in status(ring[0])["findings"])
 
 
 def test_uneven_racks_weights_and_a_dead_node(make_ring):
@@ -197,7 +196,8 @@ def test_json_has_codes_and_nodes(make_ring):
 
 
 def test_a_mixed_ring_gets_one_line_and_a_code_for_each_finding(make_ring):
-    ring = make_ring(4, *OPTIONS, "--write-quorum", 4)
+    # Without a sloppy-quorum, the two releases would differ on INCR.
+    ring = make_ring(4, *OPTIONS, "--write-quorum", 4, "--sloppy-quorum", 2)
     for index, node in enumerate(ring):
         node.options += ["--node-name", f"cache-{index}"]
         node.server = old_server(LATEST)

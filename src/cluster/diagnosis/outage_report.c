@@ -28,10 +28,15 @@ class_text(const struct writer *writer, enum impact_class which)
 {
     const struct impact_quorums *quorums = &writer->input->quorums;
 
-    return quorums->is_conditional_safe && !quorums->merges_claims &&
-                   classes[which].unmerged != NULL
-               ? classes[which].unmerged
-               : classes[which].text;
+    if (!quorums->is_conditional_safe || quorums->merges_claims ||
+        classes[which].unmerged == NULL)
+        return classes[which].text;
+    /* A W above the majority can stop the others, while INCR uses a stand-in.
+     */
+    return which == IMPACT_CONDITIONAL_WRITES &&
+                   quorums->w > ring_map_copies(writer->input->map) / 2 + 1
+               ? classes[which].text
+               : classes[which].unmerged;
 }
 
 static void
@@ -78,7 +83,9 @@ report_failures(struct writer *writer, const struct impact *impact)
         writer_emit(writer, FINDING_SEARCH_FAILS, 0,
                     ring_map_slot_count(writer->input->map));
     }
-    if (impact->failing[IMPACT_FLUSH] == 0) return;
+    /* The next finding explains why everything fails. */
+    if (impact->failing[IMPACT_FLUSH] == 0 || writer->input->quorums.bars_reads)
+        return;
     done = 1U << IMPACT_FLUSH;
     if (impact->failing[IMPACT_LISTING] > 0) {
         done |= 1U << IMPACT_LISTING;
@@ -97,10 +104,7 @@ report_minority(struct writer *writer)
     writer_say(writer, "This node reaches fewer than half of the owners");
     writer_end_summary(writer);
     writer_say(writer,
-               ". It refuses commands, because the others may be taking "
-               "writes. A cache that must always answer can serve anyway, with "
-               "stale values:");
-    buf_must_printf(&writer->command, "kula-ctl config set sloppy-quorum 1");
+               "; for a cache that must always answer, set sloppy-quorum 1.");
     writer_emit(writer, FINDING_IN_MINORITY, 0,
                 ring_map_slot_count(writer->input->map));
 }

@@ -128,7 +128,7 @@ serves_nothing(struct sim *sim, uint32_t node)
     cr_assert(says(sim, node, "INFO replication", "role:unavailable"));
     cr_assert(says(sim, node, "KULA.STATUS", "Reads and writes fail on all"));
     cr_assert(says(sim, node, "KULA.STATUS", "fewer than half of the owners"));
-    cr_assert(says(sim, node, "KULA.STATUS", "config set sloppy-quorum 1"));
+    cr_assert(says(sim, node, "KULA.STATUS", "set sloppy-quorum 1"));
 }
 
 CASE(minority, a_cut_off_zone_serves_nothing)

@@ -147,7 +147,8 @@ failover_note_message(struct hub_peer *peer, const struct item *message,
 }
 
 uint64_t
-failover_ticket(const struct hub *hub, int64_t now_ms)
+failover_ticket(const struct hub *hub, const struct hub_peer *sender,
+                int64_t now_ms)
 {
     uint64_t ticket =
         now_ms < hub->failover.until_ms ? hub->failover.ticket : 0;
@@ -160,7 +161,7 @@ failover_ticket(const struct hub *hub, int64_t now_ms)
                            (peer->run.returned_ms != 0 &&
                             now_ms < peer->run.returned_ms + FEED_SILENCE_MS));
 
-        if ((has_failed || peer->run.is_old) &&
+        if (peer != sender && (has_failed || peer->run.is_old) &&
             has_led_since(peer, now_ms - RESEND_MS))
             ticket = max_u64(ticket, served_ticket(hub, peer));
     }

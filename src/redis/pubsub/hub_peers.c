@@ -277,7 +277,7 @@ take_gap(struct hub *hub, const struct hub_peer *peer, const struct item *gap,
          int64_t now_ms)
 {
     uint64_t ticket = gap->number == GAP_INHERITED
-                          ? failover_ticket(hub, now_ms)
+                          ? failover_ticket(hub, peer, now_ms)
                           : atomic_load(&hub->signals->confirmed);
 
     if (gap->number == GAP_LATE && peer != NULL) {

@@ -272,8 +272,10 @@ void failover_note_expiry(struct hub *hub, const struct hub_peer *peer);
 void failover_note_packet(struct hub_peer *peer, int64_t now_ms);
 void failover_note_message(struct hub_peer *peer, const struct item *message,
                            int64_t now_ms);
-/* Return the last ticket that GAP_INHERITED concerns now, or 0. */
-uint64_t failover_ticket(const struct hub *hub, int64_t now_ms);
+/* Return the last ticket that GAP_INHERITED concerns now, or 0. Its sender has
+ * not failed, whatever its link does. */
+uint64_t failover_ticket(const struct hub *hub, const struct hub_peer *sender,
+                         int64_t now_ms);
 
 /* This node sends a message with the present item_serial. */
 void late_note_message(struct hub *hub, struct bytes channel);

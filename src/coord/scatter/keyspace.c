@@ -410,7 +410,9 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
                               "ERR malformed request from another node");
     if (!scan_parse_options(call, 2, &few.options))
         return execute_finish(coord, routing, call, start);
-    if (span.cursor == 0 && !leadership_prove(coord, routing, call, &outcome))
+    if ((span.cursor == 0 ||
+         leadership_is_strict(coord, call->client->quorum)) &&
+        !leadership_prove(coord, routing, call, &outcome))
         return outcome;
     (void)read_assignment(coord, &found, &assigned);
     for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
@@ -592,7 +594,8 @@ scan_here(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct outcome outcome;
 
-    if (cmd_arg_is(call, 1, "0") &&
+    if ((cmd_arg_is(call, 1, "0") ||
+         leadership_is_strict(coord, call->client->quorum)) &&
         !leadership_prove(coord, routing, call, &outcome))
         return outcome;
     call->scan_skipped = cluster_foreign_slots(call);

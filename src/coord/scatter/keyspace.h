@@ -7,8 +7,8 @@
  * steps. A step covers slots of one node, and is followed by further steps as
  * long as it finds nothing.
  *
- * A primary first proves that it still leads (leadership.h), for SCAN only at
- * cursor 0.
+ * A primary first proves that it still leads (leadership.h). In sloppy mode,
+ * SCAN does so only at cursor 0.
  */
 #ifndef COORD_SCATTER_KEYSPACE_H
 #define COORD_SCATTER_KEYSPACE_H

@@ -65,6 +65,28 @@ spans_datacenters(const struct coord *coord, const struct ring_set *set)
     return false;
 }
 
+/* Return true if this node stands for a set that has no quorum. */
+static bool
+acts_without_quorum(const struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at)) != NULL;) {
+        if (route_has_whole_slot(coord, local->slots[0]) &&
+            !sets_is_ordered(sets, local->slots[0]))
+            return true;
+    }
+    return false;
+}
+
+bool
+leadership_is_strict(const struct coord *coord, struct quorum own)
+{
+    return quorum_resolve(coord->view, (struct quorum){0}, own).mode ==
+           MODE_STRICT;
+}
+
 /* Return NULL if nothing is left to prove. */
 static struct proof *
 begin_proof(struct coord *coord, const struct cmd_call *call)
@@ -132,6 +154,13 @@ leadership_prove(struct coord *coord, struct routing *routing,
         *outcome = route_wait(coord, routing, call, WAIT_TURN);
         return false;
     }
+    if (call->spec->route != CMD_ROUTE_PEER_SEARCH &&
+        leadership_is_strict(coord, call->client->quorum) &&
+        acts_without_quorum(coord)) {
+        sets_leave(coord->ordered.sets);
+        *outcome = route_wait(coord, routing, call, WAIT_NO_QUORUM);
+        return false;
+    }
     proof = begin_proof(coord, call);
     if (proof != NULL) {
         bool has_args = op_keep_call(coord, routing, call);
@@ -153,7 +182,8 @@ leadership_time_out(const struct coord *coord, struct op *op)
     /* A request that was held up, or seems so after a clock's step, arrives
      * with almost no time left. The owners still need time to answer. */
     if (op_age_ms(coord, op) < coord->timeout_ms / 2) return outcome_none();
-    if (op->spec->route == CMD_ROUTE_PEER_SEARCH)
+    if (op->spec->route == CMD_ROUTE_PEER_SEARCH ||
+        leadership_is_strict(coord, op->own))
         return outcome_of(op, OUTCOME_FAILED);
     op->proof->is_over = true;
     return outcome_of(op, OUTCOME_RUN_AGAIN);

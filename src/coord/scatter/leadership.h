@@ -6,9 +6,9 @@
  * that it leads, it needs what a GET does: a lease, or a round of positions.
  * Concurrent proofs share their rounds.
  *
- * A set that has no quorum needs no proof, so its acting node answers KEYS,
- * SCAN and DBSIZE. They also go on without one at their deadline. A search does
- * neither.
+ * In sloppy mode, a set that has no quorum needs no proof, so its acting node
+ * answers KEYS, SCAN and DBSIZE. They also go on without one at their deadline.
+ * In strict mode they do neither, and a search never does.
  */
 #ifndef COORD_SCATTER_LEADERSHIP_H
 #define COORD_SCATTER_LEADERSHIP_H
@@ -21,6 +21,8 @@
  * worker last used primary_slots.h. */
 bool leadership_prove(struct coord *coord, struct routing *routing,
                       struct cmd_call *call, struct outcome *outcome);
+/* Return true if a connection with these settings reads only with a proof. */
+bool leadership_is_strict(const struct coord *coord, struct quorum own);
 /* For an op in STEP_IN_SET that has a proof. The sets are locked. */
 WARN_UNUSED struct outcome leadership_poll(struct coord *coord, struct op *op);
 /* The op's deadline has come. Call again if it goes on waiting. */

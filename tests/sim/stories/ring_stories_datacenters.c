@@ -249,6 +249,26 @@ FULL_CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
     sim_free(sim);
 }
 
+CASE(datacenters, unset_quorums_and_scope_read_what_the_other_has_written)
+{
+    const struct sim_ring unset = {
+        .replicas = 3, .datacenters = 2, .wan_delay_ms = WAN_MS / 2};
+    struct sim *sim = ring_of(&unset, NODES, 31);
+    char line[32], value[32];
+
+    for (uint32_t i = 0; i < KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "SET key %u", 10 + i);
+        (void)snprintf(value, sizeof(value), "$2\r\n%u\r\n", 10 + i);
+        cr_assert(strcmp(sim_call_on(sim, i % NODES, i % NODES, line), OK) ==
+                  0);
+        cr_assert(strcmp(sim_call_on(sim, (i + 1) % NODES, (i + 1) % NODES,
+                                     "GET key"),
+                         value) == 0,
+                  "write %u", i);
+    }
+    sim_free(sim);
+}
+
 CASE(datacenters, lag_under_load_is_about_a_round_trip)
 {
     struct sim *sim = ring_of(&LOCAL, NODES, 404);

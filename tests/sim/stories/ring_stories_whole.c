@@ -170,6 +170,44 @@ CASE(ring_whole, each_key_is_seen_once_while_nodes_disagree_about_primaries)
     sim_free(sim);
 }
 
+static const char *const LISTINGS[] = {"KEYS *", "DBSIZE", "RANDOMKEY",
+                                       "SCAN 0", "SCAN 1"};
+
+CASE(ring_whole, a_replaced_primary_lists_nothing_in_strict_mode)
+{
+    for (uint32_t i = 0; i < ARRAY_LEN(LISTINGS); i++) {
+        struct sim *sim = ring_of(&STRICT, 3, 360 + i);
+        uint32_t old = primary_of(sim, 0, 3, "k");
+        char line[32];
+
+        SAYS(sim, old, "CONFIG SET quorum-timeout-ms 100", "+OK\r\n");
+        (void)sim_run_for(sim, 2000);
+        (void)sim_call_on(sim, old, 0, "PING");
+        sim_partition(sim, 1U << old, 7 & ~(1U << old));
+        (void)snprintf(line, sizeof(line), "%s\r\n", LISTINGS[i]);
+        sim_say(sim, old, 0, line);
+        cr_assert(sim_hear(sim, old, 0, 1)[0] == '-', "%s", LISTINGS[i]);
+        sim_free(sim);
+    }
+}
+
+CASE(ring_whole, a_strict_connection_lists_no_keys_without_a_quorum)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 366);
+
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+    sim_crash(sim, 1, false);
+    sim_crash(sim, 2, false);
+    SAYS_SOON(sim, 0, "SET k v", "+OK\r\n");
+    SAYS(sim, 0, "DBSIZE", ":1\r\n");
+    for (uint32_t i = 0; i < ARRAY_LEN(LISTINGS); i++) {
+        (void)sim_call_on(sim, 0, i, "KULA.QUORUM MODE strict");
+        cr_assert(sim_call_on(sim, 0, i, LISTINGS[i])[0] == '-', "%s",
+                  LISTINGS[i]);
+    }
+    sim_free(sim);
+}
+
 CASE(ring_whole, an_empty_pattern_matches_only_the_empty_key)
 {
     struct sim *sim = five_nodes_with_keys(NULL, 366);

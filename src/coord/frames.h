@@ -15,6 +15,7 @@
 
 #include "bus/wire.h"
 #include "redis/command/client.h"
+#include "redis/command/quorum.h"
 
 /* The reply to a request that its receiver does not know. Nothing has run. */
 #define REQUEST_UNKNOWN_ERROR                                                  \
@@ -45,6 +46,9 @@ _Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <
                "the scope ends below the last flag");
 
 enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1 */
+/* A read has no use for W. With this one, a listing of keys passes holds,
+ * because its transaction has them (txn/cross_hold.h). */
+enum { REQUEST_W_OF_HOLDER = QUORUM_MOST + 1 };
 
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;

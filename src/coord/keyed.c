@@ -70,7 +70,9 @@ belongs_in_set(const struct coord *coord, const struct op *op,
 
     return op->asker.parent == NULL && local_nest_has_met_key(call->env) &&
            sets_status(sets)->total == 1 && sets_is_ordered(sets, 0) &&
-           !is_read_sent_as_write(call) && !minority_holds_clients(coord);
+           !minority_holds_clients(coord) &&
+           (!is_read_sent_as_write(call) ||
+            local_nest_has_met_listing(call->env)); /* cheaper than a hold */
 }
 
 /* A script that declares no key starts here, so it needs no quorum unless it

@@ -4,6 +4,7 @@
 #include "coord/start.h"
 
 #include "coord/execute.h"
+#include "coord/frames.h"
 #include "coord/keyed.h"
 #include "coord/minority.h"
 #include "coord/one_set/move.h"
@@ -24,6 +25,7 @@
 #include "coord/txn/phases.h"
 #include "coord/txn/transaction.h"
 #include "storage/store/moving.h"
+#include "storage/txn/hold_id.h"
 
 static bool
 walks_all_slots(const struct cmd_spec *spec)
@@ -44,10 +46,32 @@ needs_finished_commits(const struct cmd_call *call)
            route == CMD_ROUTE_READ_ALL;
 }
 
+/* Return true for a command of the transaction that holds all keys. */
+static bool
+has_hold(const struct routing *routing, const struct cmd_call *call)
+{
+    return call->client->quorum.w == REQUEST_W_OF_HOLDER ||
+           atomic_flush_is_inner(routing->asker.parent);
+}
+
+/* On a single node, a command over all keys has met a transaction's hold. It
+ * runs on its op, which cannot wait for a flush in the background. */
+static struct outcome
+run_after_hold(struct coord *coord, struct routing *routing,
+               struct cmd_call *call)
+{
+    if (routing->op == NULL ||
+        hold_id_has_all_leases(&coord->env->shared->leases))
+        return route_wait(coord, routing, call, WAIT_FLUSH);
+    call->is_in_exec = true;
+    return execute_local(coord, routing, call);
+}
+
 static struct outcome
 start_keyless(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
+    bool must_wait = walks_all_slots(call->spec) && !has_hold(routing, call);
     struct outcome outcome;
 
     if (minority_holds_clients(coord) &&
@@ -60,15 +84,17 @@ start_keyless(struct coord *coord, struct routing *routing,
         return search_serve(coord, routing, call);
     if (coord_is_alone(coord) && routing->asker.parent != NULL)
         return transaction_run_local(coord, routing, call);
+    if (coord_is_alone(coord) && cmd_is_over_all_keys(call->spec))
+        return run_after_hold(coord, routing, call);
     if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)
         return execute_local(coord, routing, call);
     /* Other nodes may have switched to the next rules. */
-    if (walks_all_slots(call->spec) && store_is_holding(coord->store))
+    if (must_wait && store_is_holding(coord->store))
         return route_wait(coord, routing, call, WAIT_OWNERSHIP);
     if (needs_finished_commits(call) &&
         finishing_is_awaited(coord, routing->op))
         return finishing_wait(coord, routing, call);
-    if (walks_all_slots(call->spec) && !(call->spec->flags & CMD_WRITE) &&
+    if (must_wait && !(call->spec->flags & CMD_WRITE) &&
         atomic_flush_is_holding(coord))
         return route_wait(coord, routing, call, WAIT_FLUSH);
     switch (call->spec->route) {

@@ -65,6 +65,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_evict_queue.c \
 	tests/sim/stories/ring_stories_flush.c \
 	tests/sim/stories/ring_stories_flush_cost.c \
+	tests/sim/stories/ring_stories_hold.c \
 	tests/sim/stories/ring_stories_forget.c \
 	tests/sim/stories/coord_probe.c \
 	tests/sim/stories/ring_stories_heirs.c \

@@ -16,8 +16,8 @@ MIB = 1 << 20
 LIMIT = 192 * MIB
 CACHE = "--maxmemory-policy", "allkeys-lru"
 WRITE_MANY = "for i = 1, ARGV[2] do redis.call('SET', 'k' .. i, ARGV[1]) end"
-# A script that counts the keys is run by its client's node, as a transaction.
-PREFIXES = "", "redis.call('DBSIZE') "
+# A script that calls INFO is run by its client's node, as a transaction.
+PREFIXES = "", "redis.call('INFO', 'none') "
 
 
 def confine(node, limit=LIMIT, server=SERVER):

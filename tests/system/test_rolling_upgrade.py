@@ -230,6 +230,8 @@ def test_a_mixed_ring_flushes(old_ring):
         switch(ring, node, SERVER)
     for node in ring:
         node.client().mset(dict.fromkeys(keys, 1))
+        assert node.call("EVAL", "redis.call('DEL', 'key1') "
+                         "return redis.call('DBSIZE')", 0) == len(keys) - 1
         assert node.call("FLUSHALL", "ASYNC")
         assert not any(other.call("EXISTS", *keys) for other in ring)
 

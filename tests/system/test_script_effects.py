@@ -215,8 +215,7 @@ def test_a_value_above_the_limit_can_still_be_moved(start_ring):
     assert client.strlen("new") == 3000000 and client.ttl("new") > 0
 
 
-def test_a_loop_of_scan_and_del_lets_go_of_the_keys_behind_it(start_node):
-    """Locking them again after each SCAN would take quadratic time."""
+def test_a_long_loop_of_scan_and_del_keeps_other_clients_out(start_node):
     node = start_node("--busy-reply-threshold", 100)
     client = node.client()
     client.mset({f"page:{i}": i for i in range(3000)})
@@ -227,15 +226,21 @@ def test_a_loop_of_scan_and_del_lets_go_of_the_keys_behind_it(start_node):
       cursor = page[1]
       for _, key in ipairs(page[2]) do redis.call('DEL', key) end
     until cursor == '0'
-    redis.call('SET', KEYS[1], 1)
-    redis.call('DBSIZE')
-    while true do end"""
+    while redis.call('DBSIZE') == 0 do end"""
     runner = node.client().connection
-    runner.send_command("EVAL", script, 1, "declared")
-    wait_for(lambda: client.keys() == ["declared"], "the deletions")
-    assert client.mget(f"page:{i}" for i in range(3000)) == [None] * 3000
-    with pytest.raises(redis.ResponseError, match="BUSY"):
-        client.get("declared")
+    runner.send_command("EVAL", script, 0)
+
+    def is_busy():
+        try:
+            assert client.exists("page:1", "page:2999") == 2
+        except redis.ResponseError as error:
+            return "BUSY" in str(error)
+
+    wait_for(is_busy, "the hold")
+    assert client.script_kill()
+    with pytest.raises(redis.ResponseError, match="killed"):
+        runner.read_response()
+    assert client.set("other", 1)
 
 
 def test_a_script_across_sets_can_use_the_clock_and_wait(common_ring):

@@ -3,9 +3,13 @@
 #include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/flush.h"
+#include "coord/one_set/waiting.h"
 #include "storage/store/moving.h"
 #include "storage/store/reclaim.h"
 #include "storage/txn/branch_format.h"
+
+/* The transaction's own hold has the lock on all keys. */
+enum { INNER_LOCK_HASH = FLUSH_LOCK_HASH + 1 };
 
 static void
 write_step(struct buf *out, const struct flush_step *step)
@@ -38,7 +42,7 @@ flush_step_read(struct bytes encoded, struct flush_step *step)
     uint8_t phase = wire_u8(&in);
     uint64_t db = wire_varint(&in);
 
-    if (phase > FLUSH_RELEASE || db > STORE_DBS) return false;
+    if (phase > FLUSH_CHECK || db > STORE_DBS) return false;
     step->phase = phase;
     step->db = (int64_t)db - 1;
     step->id = wire_u64(&in);
@@ -58,6 +62,22 @@ flush_step_ends_hold(const struct cmd_call *call)
 
     return flush_is_step(call) && flush_step_read(call->args[1], &step) &&
            step.phase > FLUSH_HOLD;
+}
+
+uint64_t
+flush_step_id(const struct cmd_call *call)
+{
+    struct flush_step step;
+
+    return flush_is_step(call) && flush_step_read(call->args[1], &step)
+               ? step.id
+               : 0;
+}
+
+bool
+flush_step_adds_data(const struct cmd_call *call)
+{
+    return !flush_step_ends_hold(call) && !hold_id_is_hold(flush_step_id(call));
 }
 
 /* No transaction may prepare in a held set, whatever its database. */
@@ -80,8 +100,8 @@ flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
 
 /* The floor was minted when the hold began. A wrong clock can only end the hold
  * early, and its coordinator then starts again. */
-int64_t
-flush_hold_age_ms(const struct coord *coord, const struct ledger_record *hold)
+static int64_t
+age_ms_of(const struct coord *coord, const struct ledger_record *hold)
 {
     int64_t known_ms = coord_now(coord) - hold->since_ms, age_ms;
     struct flush_step step;
@@ -90,6 +110,36 @@ flush_hold_age_ms(const struct coord *coord, const struct ledger_record *hold)
     age_ms =
         coord_wall(coord) - stamp_wall_ms((struct stamp){(uint64_t)step.floor});
     return age_ms > known_ms ? age_ms : known_ms;
+}
+
+/* A transaction's hold outlasts the prepares in it, so it hides their keys from
+ * KEYS too. Its own slow KEYS can keep its coordinator from renewing it. */
+bool
+flush_hold_is_awaited(const struct coord *coord, const struct local_set *local,
+                      const struct ledger_record *hold)
+{
+    int64_t now_ms = coord_now(coord), most_ms = 2 * (int64_t)coord->timeout_ms;
+    int64_t due_ms =
+        hold->resolve_ms != 0 ? hold->resolve_ms : hold->since_ms + most_ms;
+
+    if (!hold_id_is_hold(hold->note.transaction))
+        return age_ms_of(coord, hold) < most_ms;
+    return local->ledger.prepares > 1 || now_ms < due_ms ||
+           (now_ms < sets_status(local->sets)->busy_ms + coord->timeout_ms &&
+            now_ms < due_ms + WAITING_TIMEOUTS_MAX * coord->timeout_ms);
+}
+
+void
+flush_hold_renew(struct sets *sets, uint64_t id, int64_t until_ms)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at)) != NULL;) {
+        struct ledger_record *hold = ledger_find(&local->ledger, id);
+
+        if (hold != NULL && hold->resolve_ms != INT64_MAX)
+            hold->resolve_ms = until_ms;
+    }
 }
 
 /* Return the floor of the last flush of the database in this set. */
@@ -119,7 +169,9 @@ write_note(const struct execution *exec, const struct flush_step *step,
 
     if (step->phase == FLUSH_DECIDE) note.kind = LEDGER_OUTCOME;
     if (step->phase == FLUSH_HOLD) {
-        ledger_key_write(&keys, note.slot, FLUSH_LOCK_HASH);
+        ledger_key_write(&keys, note.slot,
+                         hold_id_is_inner(step->id) ? INNER_LOCK_HASH
+                                                    : FLUSH_LOCK_HASH);
         note.kind = LEDGER_PREPARE;
         note.keys = buf_bytes(&keys);
         write_step(&encoded, step);
@@ -135,10 +187,10 @@ static bool
 may_run(const struct execution *exec, const struct flush_step *step)
 {
     const struct local_set *local = exec->local;
-    const struct ledger_record *hold = flush_hold_of(local);
+    const struct ledger_record *hold = ledger_find(&local->ledger, step->id);
 
-    if (step->phase > FLUSH_HOLD)
-        return hold != NULL && hold->note.transaction == step->id;
+    if (step->phase > FLUSH_HOLD) return hold != NULL && flush_is_record(hold);
+    if (hold_id_is_inner(step->id)) return flush_hold_admits(local, step->id);
     return !transactions_are_draining(local) &&
            !store_is_holding(exec->coord->store);
 }
@@ -152,6 +204,12 @@ run(struct execution *exec, struct bytes encoded, struct flush_step *step,
     if (!may_run(exec, step))
         return step->phase == FLUSH_FINISH &&
                floor_of(exec, step->db) == step->floor;
+    if (step->phase == FLUSH_CHECK) return true;
+    if (hold_id_is_hold(step->id)) {
+        /* Recovery ends it after the prepares in it. */
+        if (exec->local->ledger.prepares <= 1) write_note(exec, step, notes);
+        return true;
+    }
     if (step->phase <= FLUSH_HOLD)
         step->floor = (int64_t)set_flush_floor(exec->coord, exec->local,
                                                step->db, step->is_sparse)

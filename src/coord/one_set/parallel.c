@@ -51,6 +51,16 @@ parallel_check_ledger(const struct execution *exec, const struct cmd_call *call)
 }
 
 bool
+parallel_has_all_keys(const struct execution *exec)
+{
+    const struct coord *coord = exec->coord;
+
+    return exec->local->set->slot_count == coord->view->slot_count &&
+           exec->sets->ledgers.prepares == 0 &&
+           !cmd_keys_are_moving(coord->env->shared);
+}
+
+bool
 parallel_must_wait(struct execution *exec, const struct cmd_call *call)
 {
     const struct store_key *keys;

@@ -30,6 +30,9 @@ parallel_is_unlocked(const struct execution *exec, const struct cmd_call *call)
            parallel_check_ledger(exec, call);
 }
 
+/* Return true if a script can list the ring's keys from this copy. */
+bool parallel_has_all_keys(const struct execution *exec);
+
 /* Return true if a slow command may have one of the slots. None is locked. */
 bool parallel_must_wait(struct execution *exec, const struct cmd_call *call);
 /* Both checks, for cmd_batch_screen(). */

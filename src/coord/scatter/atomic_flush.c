@@ -9,9 +9,12 @@
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
+#include "coord/route.h"
 #include "coord/scatter/flush_indexes.h"
 #include "coord/scatter/flush_survey.h"
 #include "coord/scatter/reply_merge.h"
+#include "coord/txn/cross_state.h"
+#include "coord/txn/key_locks.h"
 #include "coord/waits.h"
 
 struct flush_attempt {
@@ -180,6 +183,24 @@ send_first(struct coord *coord, struct op *op, struct flush_attempt *attempt)
 }
 
 bool
+atomic_flush_is_inner(const struct op *parent)
+{
+    return parent != NULL && parent->cross != NULL &&
+           parent->cross->hold.id != 0;
+}
+
+static uint64_t
+new_id(struct coord *coord, const struct op *op)
+{
+    if (atomic_flush_is_inner(op->asker.parent))
+        return cross_new_id(op->asker.parent->cross);
+    coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
+    return hash_mix(coord->last_serial,
+                    (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
+           1;
+}
+
+bool
 atomic_flush_start(struct coord *coord, struct op *op,
                    const struct cmd_call *call, int64_t db,
                    struct outcome *outcome)
@@ -194,6 +215,9 @@ atomic_flush_start(struct coord *coord, struct op *op,
     waiting_lock(coord);
     readiness = list_sets(coord, &needs, attempt);
     sets_leave(coord->ordered.sets);
+    /* Under a hold, all sets flush or none does. */
+    if (readiness != READY && atomic_flush_is_inner(op->asker.parent))
+        readiness = UNREACHABLE;
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);
         *outcome = outcome_wait(op, WAIT_NO_QUORUM);
@@ -201,11 +225,7 @@ atomic_flush_start(struct coord *coord, struct op *op,
     }
     attempt = mem_must_array(
         attempt, 1, sizeof(*attempt) + attempt->count * sizeof(*attempt->sets));
-    coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
-    attempt->id =
-        hash_mix(coord->last_serial,
-                 (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
-        1;
+    attempt->id = new_id(coord, op);
     attempt->db = db;
     if (readiness == LOST && has_missed) {
         *outcome = send_partial(coord, op, call, attempt);
@@ -278,7 +298,8 @@ abandon(struct coord *coord, struct op *op, const struct part *failed)
 {
     struct flush_attempt *attempt = op->parts->flush;
 
-    attempt->has_failed = failed != NULL;
+    /* A hold that has ended does not return. */
+    attempt->has_failed = failed != NULL || hold_id_is_inner(attempt->id);
     if (is_final(failed)) {
         attempt->error_size =
             min_u64(failed->reply.used, sizeof(attempt->error));
@@ -332,6 +353,20 @@ atomic_flush_join(struct coord *coord, struct op *op)
     return flush_indexes(coord, op);
 }
 
+/* Transactions can hold a set again and again. So only its primary makes a
+ * listing wait for them, since there it can claim its turn. */
+static bool
+delays_listing(const struct coord *coord, const struct local_set *local)
+{
+    const struct ledger_record *hold = flush_live_hold_of(local);
+
+    if (hold == NULL || !hold_id_is_hold(hold->note.transaction))
+        return hold != NULL;
+    if (!route_has_whole_slot(coord, local->slots[0])) return false;
+    set_locks_claim_all(coord, true);
+    return true;
+}
+
 bool
 atomic_flush_is_holding(const struct coord *coord)
 {
@@ -342,7 +377,7 @@ atomic_flush_is_holding(const struct coord *coord)
     if (sets->ledgers.prepares == 0) return false;
     waiting_lock(coord);
     for (uint32_t at = 0; !is_held && (local = sets_next_local(sets, &at));)
-        is_held = flush_live_hold_of(local) != NULL;
+        is_held = delays_listing(coord, local);
     sets_leave(sets);
     return is_held;
 }

@@ -35,7 +35,10 @@ bool atomic_flush_start(struct coord *coord, struct op *op,
 /* All parts of a round have finished. */
 WARN_UNUSED struct outcome atomic_flush_join(struct coord *coord,
                                              struct op *op);
-/* Return true if a flush holds one of this node's sets. */
+/* Return true if a part of `parent` runs under a transaction's hold. A flush
+ * then has the same rounds, inside that hold. */
+bool atomic_flush_is_inner(const struct op *parent);
+/* Return true if a listing must wait for a hold on one of this node's sets. */
 bool atomic_flush_is_holding(const struct coord *coord);
 
 #endif

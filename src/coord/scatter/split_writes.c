@@ -2,13 +2,15 @@
 
 #include "cluster/replication/host/pause.h"
 
-/* A part that is split again counts through its parent. */
+/* A part that is split again counts through its parent. A transaction asks only
+ * for its hold, which no backup may interrupt. */
 bool
 split_writes_admit(struct coord *coord, struct op *op)
 {
     int64_t now_ms = coord_now(coord);
 
-    if (!op->is_write || op->asker.parent != NULL || op_has(op, OP_IS_SPLIT))
+    if ((!op->is_write && op->cross == NULL) || op->asker.parent != NULL ||
+        op_has(op, OP_IS_SPLIT))
         return true;
     if (sets_begin_split(coord->ordered.sets, now_ms)) {
         op_mark(op, OP_IS_SPLIT);

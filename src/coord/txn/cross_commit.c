@@ -3,6 +3,7 @@
 #include "base/compare.h"
 #include "coord/route.h"
 #include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_hold.h"
 #include "coord/txn/cross_phases.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_stage.h"
@@ -84,7 +85,8 @@ commit_round(struct cross *cross, struct request *requests, uint32_t count)
         if (has_replies) {
             struct bytes reply = buf_bytes(&parts->part[i].reply);
 
-            cross->has_committed |= !request_was_refused(reply);
+            cross->is_in_doubt |= !request_was_refused(reply);
+            cross->has_committed |= cross->is_in_doubt;
             if (request_check(cross, reply, &rest))
                 request_read_answers(cross, &requests[i], &rest);
         }
@@ -145,14 +147,15 @@ commit_sites(struct cross *cross, uint32_t writers)
     mem_free(requests);
 }
 
-void
-cross_commit(struct cross *cross)
+static void
+commit_once(struct cross *cross)
 {
     uint32_t writers = count_writers(cross);
     struct request request = {0};
 
     if (UNLIKELY(cross->log.used > CONTAINER_LARGE))
         cross_effects_check_commit(cross);
+    if (writers > 0) cross_hold_check(cross);
     if (!cross_is_running(cross)) return;
     if (writers > 0 && route_has_one_set(cross->coord, cross->key_set.keys,
                                          cross->key_set.count)) {
@@ -167,4 +170,14 @@ cross_commit(struct cross *cross)
     cross_stage_readers(cross);
     confirm(cross);
     if (writers > 0) commit_sites(cross, writers);
+}
+
+void
+cross_commit(struct cross *cross)
+{
+    if (!cross_is_running(cross)) return;
+    do {
+        commit_once(cross);
+        if (cross_is_running(cross)) cross->is_in_doubt = false;
+    } while (cross_recover(cross));
 }

@@ -19,8 +19,8 @@ struct commit {
 
 /* ---- Who takes part ---- */
 
-static struct quorum
-quorum_of_all_keys(const struct cross *cross)
+struct quorum
+cross_phases_quorum(const struct cross *cross)
 {
     struct cmd_call all = cross->call;
 
@@ -301,7 +301,8 @@ run_phases(const struct commit *commit, uint8_t w)
     cross->op->own.w = ring_view_as_set(view, w);
     prepare(commit);
     decision = decide(commit);
-    cross->has_committed |= decision != DECISION_NO;
+    cross->is_in_doubt = decision != DECISION_NO;
+    cross->has_committed |= cross->is_in_doubt;
     if (decision == DECISION_YES) {
         bool is_finished = finish(commit, true);
 
@@ -316,7 +317,7 @@ run_phases(const struct commit *commit, uint8_t w)
 bool
 cross_phases_run(struct cross *cross)
 {
-    struct quorum quorum = quorum_of_all_keys(cross);
+    struct quorum quorum = cross_phases_quorum(cross);
     struct commit commit = {.cross = cross};
 
     if (is_for_a_fork(cross, quorum)) return false;

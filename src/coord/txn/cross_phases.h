@@ -9,5 +9,7 @@
 /* As cross_commit(). Return false, having written nothing, if the transaction
  * depends on only one set, or is to be merged on a fork. */
 bool cross_phases_run(struct cross *cross);
+/* Return the quorum of the transaction over all keys that it has met. */
+struct quorum cross_phases_quorum(const struct cross *cross);
 
 #endif

@@ -30,10 +30,11 @@ cross_placement_begin(struct cross *cross)
     bool has_moved = false;
 
     while (refresh_slots(cross, &has_moved) && !cross->is_cancelled &&
-           coord_has_bus(cross->coord) &&
+           cross->hold.id == 0 && coord_has_bus(cross->coord) &&
            waiting_is_disturbed(cross->coord, cross->op))
         cross_sleep(cross, RETRY_MS);
-    return has_moved && !cross->is_cancelled && !coord_is_alone(cross->coord) &&
+    return has_moved && !cross->is_cancelled && !cross->hold.is_needed &&
+           !coord_is_alone(cross->coord) &&
            route_has_one_set(cross->coord, cross->key_set.keys,
                              cross->key_set.count);
 }
@@ -50,7 +51,7 @@ cross_placement_is_changing(const struct cross *cross)
 void
 cross_placement_give_way(struct cross *cross)
 {
-    if (!cross->is_walking || cross->has_committed ||
+    if (!cross->is_walking || cross->has_committed || cross->hold.id != 0 ||
         !store_is_holding(cross->coord->store))
         return;
     for (uint32_t i = 0; i < cross_site_count(cross); i++) {

@@ -11,8 +11,11 @@
 #include "coord/one_set/waiting.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_hold.h"
+#include "coord/txn/cross_listing.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_preload.h"
+#include "coord/txn/cross_request.h"
 #include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_stage.h"
 #include "redis/command/call_stats.h"
@@ -43,17 +46,6 @@ static uint32_t
 site_of(const struct cross *cross, const struct planned_key *key)
 {
     return cross_keys(cross)[key->key].site;
-}
-
-static bool
-has_writes(const struct cross *cross)
-{
-    uint32_t i;
-
-    for (i = 0; i < cross_site_count(cross); i++) {
-        if (cross_sites(cross)[i].writes) return true;
-    }
-    return false;
 }
 
 /* ---- replies ---- */
@@ -176,7 +168,8 @@ new_step(const struct cross *cross, const struct cmd_call *call, uint32_t site)
         /* as in Redis, a script that has begun to write may finish */
         .needs_room = call->is_in_script &&
                       (flags & cross->nest.refused_when_full) &&
-                      !has_writes(cross),
+                      !cross_has_writes(cross) && !cross->has_committed &&
+                      !cross->hold.has_room,
     };
 }
 
@@ -249,6 +242,7 @@ split_transaction(struct cross *cross)
     if (!cross_is_running(cross)) return;
     cross_reply(cross, &cross->reply);
     cross->has_committed = true;
+    cross->scan.end = 0; /* the names that were read ahead lack these writes */
     cross_reset(cross);
 }
 
@@ -256,8 +250,8 @@ split_transaction(struct cross *cross)
 static bool
 has_met_move(const struct cross *cross)
 {
-    return cross->ending == CROSS_RETRY && coord_has_bus(cross->coord) &&
-           cross_placement_is_changing(cross) &&
+    return cross->ending == CROSS_RETRY && cross->hold.id == 0 &&
+           coord_has_bus(cross->coord) && cross_placement_is_changing(cross) &&
            waiting_is_disturbed(cross->coord, cross->op);
 }
 
@@ -268,29 +262,11 @@ lease_after_split(struct cross *cross)
     while (cross_is_running(cross)) {
         (void)cross_placement_begin(cross);
         cross_lease_all(cross);
-        if (!has_met_move(cross)) return;
+        if (cross_recover(cross) || !has_met_move(cross)) return;
         cross_revive(cross);
         cross_drop_sites(cross);
         cross_sleep(cross, RETRY_MS);
     }
-}
-
-static bool
-answer_scan(struct cross *cross, struct cmd_call *call)
-{
-    struct reply page;
-    bool has_page;
-
-    reply_init(&page);
-    has_page = cross_scan_page(cross, call, &page);
-    if (page.is_broken) cross_no_memory(cross);
-    if (has_page) {
-        add_answered(cross, call, buf_bytes(&page.out), BYTES_LIT(""));
-        call->env->ticks = ticks_now();
-        cross_plan_count(cross, call);
-    }
-    reply_deinit(&page);
-    return has_page;
 }
 
 /* A script that rewrites all keys must stay within the limit of effects.h. */
@@ -302,33 +278,70 @@ has_many_writes(const struct cross *cross)
     return cross_step_count(cross) > STEPS_MAX || cross->log.used > BYTES_MAX;
 }
 
+/* On a single node, the command has counted itself. */
 static void
-run_across_ring(struct cross *cross, struct cmd_call *call)
+add_part_answer(struct cross *cross, struct cmd_call *call, struct bytes reply)
 {
-    /* A move would wait for the leases, and the command for the move. */
-    bool is_split =
-        has_writes(cross) || (call->spec->flags & CMD_WRITE) ||
-        (cross->has_committed && cross_placement_is_changing(cross));
+    if (!cross_is_running(cross)) return;
+    add_answered(cross, call, reply, BYTES_LIT(""));
+    call->env->ticks = ticks_now();
+    if (!coord_is_alone(cross->coord)) cross_plan_count(cross, call);
+}
 
-    if (!has_many_writes(cross) && answer_scan(cross, call)) return;
+static void
+run_listing(struct cross *cross, struct cmd_call *call)
+{
+    struct reply reply;
+
+    reply_init(&reply);
+    reply.proto = call->reply->proto;
+    cross_listing_run(cross, call, &reply);
+    if (reply.is_broken) cross_no_memory(cross);
+    add_part_answer(cross, call, buf_bytes(&reply.out));
+    reply_deinit(&reply);
+}
+
+/* A flush checks the hold itself. */
+static void
+run_flush(struct cross *cross, struct cmd_call *call, bool had_written)
+{
+    struct bytes reply;
+
+    if (cross->hold.id == 0) cross_hold_check(cross);
+    reply = request_run_call(cross, call);
+    if (reply.size == 0 || request_was_refused(reply))
+        cross->has_committed = had_written;
+    if (!request_lacked_quorum(cross, reply))
+        add_part_answer(cross, call, reply);
+    cross_scan_forget(cross);
+}
+
+/* Earlier writes commit before a flush, or if they are many. The hold keeps
+ * others from seeing them. */
+static void
+run_over_all_keys(struct cross *cross, struct cmd_call *call)
+{
+    bool is_flush = (call->spec->flags & CMD_WRITE) != 0;
+    bool had_written = cross->has_committed || cross_has_writes(cross);
+    /* Without a hold, a move would wait for the leases, and the command for the
+     * move. */
+    bool is_split = is_flush ||
+                    (cross_has_writes(cross) && call->is_in_script &&
+                     has_many_writes(cross)) ||
+                    (cross->hold.id == 0 && cross->has_committed &&
+                     cross_placement_is_changing(cross));
+
+    if (!cross_hold_require(cross)) return;
     if (is_split) split_transaction(cross);
+    if (!cross_is_running(cross)) return;
     /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
-    if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
-    cross->is_walking = true;
-    if (!answer_scan(cross, call) &&
-        !(cross_scan_read(cross, call) && answer_scan(cross, call))) {
-        struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
-
-        parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
-                          call->arg_count);
-        if (cross_round(cross, parts))
-            add_answered(cross, call, buf_bytes(&parts->part[0].reply),
-                         BYTES_LIT(""));
-        /* On a single node, the part has counted itself. */
-        if (!coord_is_alone(cross->coord)) cross_plan_count(cross, call);
+    if (is_split) cross_forget_keys(cross);
+    if (is_flush) {
+        run_flush(cross, call, had_written);
+    } else {
+        run_listing(cross, call);
     }
-    cross->is_walking = false;
-    if (is_split) lease_after_split(cross);
+    if (is_split && cross_is_running(cross)) lease_after_split(cross);
 }
 
 /* It may concern the connection (CLIENT, HELLO), and then runs as the client.
@@ -368,8 +381,6 @@ plan_key(struct cross *cross, struct plan *plan, const struct store_key *key,
          struct key_use use)
 {
     const struct planned_key planned = {cross_add_key(cross, key), use};
-
-    if (plan->call->spec->flags & CMD_WRITE) cross_scan_note_write(cross, key);
 
     if (planned.key != KEY_SET_NONE)
         (void)cross_append(cross, &plan->keys, &planned, sizeof(planned));
@@ -923,6 +934,7 @@ plan_keyed(struct cross *cross, struct plan *plan)
         place_keys(cross, plan);
         if (cross->has_committed && cross_is_running(cross))
             lease_without_restart(cross, plan);
+        if (cross_recover(cross)) cross_stage(cross, NULL, 0);
         if (!cross_is_running(cross) || plan_halves(cross, plan)) return;
         if (may_split(cross, plan)) {
             first = cross_step_count(cross);
@@ -968,9 +980,13 @@ cross_plan(struct cross *cross, struct cmd_call *call)
     if (!cross_is_running(cross)) return;
     call->env->ticks = ticks_now();
     keys = cmd_located_keys(call, &count);
-    if (cmd_is_over_all_keys(call->spec) ||
-        call->spec->route == CMD_ROUTE_WAIT) {
-        run_across_ring(cross, call);
+    if (cmd_is_over_all_keys(call->spec)) {
+        run_over_all_keys(cross, call);
+        return;
+    }
+    /* As in Redis, it counts the copies of the writes before the EXEC. */
+    if (call->spec->route == CMD_ROUTE_WAIT) {
+        add_part_answer(cross, call, request_run_call(cross, call));
         return;
     }
     if (count == 0) {

@@ -1,6 +1,7 @@
 #include "coord/txn/cross_request.h"
 
 #include "base/ascii.h"
+#include "base/number.h"
 #include "coord/frames.h"
 
 enum { FIRST_BYTES = 512 }; /* most requests then never grow */
@@ -143,7 +144,33 @@ request_send(struct cross *cross, struct request *request, struct parts *round,
     recycle(&request->commands, &cross->spare_commands);
 }
 
+struct bytes
+request_run_call(struct cross *cross, const struct cmd_call *call)
+{
+    struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
+
+    parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
+                      call->arg_count);
+    return cross_round(cross, parts) ? buf_bytes(&parts->part[0].reply)
+                                     : BYTES_LIT("");
+}
+
 /* ---- replies ---- */
+
+int64_t
+request_read_length(struct wire_reader *reader)
+{
+    const char *line = reader->at;
+    int64_t length;
+
+    while (wire_u8(reader) != '\n' && !reader->is_bad)
+        ;
+    if (reader->is_bad || reader->at - line < 4 ||
+        !number_parse_int(bytes_of(line + 1, (size_t)(reader->at - line) - 3),
+                          &length))
+        return -1;
+    return length;
+}
 
 bool
 request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
@@ -184,6 +211,16 @@ request_was_refused(struct bytes reply)
            ascii_starts_with(reply, "-LOADING") ||
            ascii_starts_with(reply, "-BUSY") ||
            ascii_starts_with(reply, REQUEST_UNKNOWN_ERROR);
+}
+
+bool
+request_lacked_quorum(struct cross *cross, struct bytes reply)
+{
+    if (!ascii_starts_with(reply, "-NOQUORUM") &&
+        !ascii_starts_with(reply, "-UNCERTAIN"))
+        return false;
+    cross_abandon(cross, CROSS_RETRY);
+    return true;
 }
 
 void

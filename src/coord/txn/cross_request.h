@@ -35,13 +35,20 @@ void request_add_site(struct cross *cross, struct request *request,
 /* Add the request to a round, for a member or routed by keys (RING_NOBODY). */
 void request_send(struct cross *cross, struct request *request,
                   struct parts *round, const char *command, uint32_t number);
+/* Run a command without keys as a round of its own. The reply is valid until
+ * the next round, and empty if the attempt was abandoned. */
+struct bytes request_run_call(struct cross *cross, const struct cmd_call *call);
 
+/* Read one line of RESP that has a number, or return -1. */
+int64_t request_read_length(struct wire_reader *reader);
 /* Return true and set *rest if the reply is BRANCH_OK. Otherwise abandon the
  * attempt as that reply calls for. */
 bool request_check(struct cross *cross, struct bytes reply,
                    struct wire_reader *rest);
 /* Return true if the reply of a KULA.COMMIT shows that nothing was written. */
 bool request_was_refused(struct bytes reply);
+/* Return true for NOQUORUM or UNCERTAIN, and let the attempt be repeated. */
+bool request_lacked_quorum(struct cross *cross, struct bytes reply);
 void request_read_answers(struct cross *cross, const struct request *request,
                           struct wire_reader *rest);
 

@@ -1,6 +1,5 @@
 #include "coord/txn/cross_scan.h"
 
-#include "base/glob.h"
 #include "coord/scatter/scan_window.h"
 #include "coord/txn/cross_stage.h"
 #include "redis/command/data/scan.h"
@@ -136,8 +135,6 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
     scan->db = call->client->db;
     scan->switches = store_switches(call->store);
     scan->at = store_scan_position(call->store, cursor);
-    (void)cross_keep(cross, &scan->pattern,
-                     options.has_pattern ? options.pattern : BYTES_LIT(""));
     for (uint32_t i = FIRST_OPTION; i < call->arg_count; i++) {
         if (!cross_reserve(cross, &scan->options, call->args[i].size))
             return false;
@@ -161,20 +158,6 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
 }
 
 /* ---- The script's other commands ---- */
-
-void
-cross_scan_note_write(struct cross *cross, const struct store_key *key)
-{
-    struct cross_scan *scan = &cross->scan;
-    uint64_t position = scan_window_position(key);
-
-    if (position >= scan->end || position < scan->at || key->db != scan->db ||
-        (scan->pattern.used > 0 &&
-         !glob_match(buf_bytes(&scan->pattern), key->name, false)))
-        return;
-    scan->end = position;
-    scan->step = 0;
-}
 
 /* A conflict matters only if the script uses that key, and then recurs. */
 void
@@ -220,7 +203,6 @@ cross_scan_forget(struct cross *cross)
     struct cross_scan *scan = &cross->scan;
 
     buf_deinit(&scan->options);
-    buf_deinit(&scan->pattern);
     buf_deinit(&scan->found);
     buf_deinit(&scan->names);
     *scan = (struct cross_scan){0};

@@ -5,8 +5,7 @@
  * names are complete up to where the first of them has stopped. The script gets
  * them in pages of its COUNT, with cursors that any other SCAN accepts.
  *
- * A write to a matching key ahead of the cursor ends the range at that key. The
- * script's writes commit before it reads ahead again, so it sees them all.
+ * These are committed keys. cross_listing.h adds the script's own writes.
  */
 #ifndef COORD_TXN_CROSS_SCAN_H
 #define COORD_TXN_CROSS_SCAN_H
@@ -23,7 +22,6 @@ bool cross_scan_read(struct cross *cross, const struct cmd_call *call);
 /* Keep the names in one primary's reply. Return the position at which it has
  * stopped, or 0 after an error. */
 uint64_t cross_scan_take_reply(struct cross *cross, struct bytes reply);
-void cross_scan_note_write(struct cross *cross, const struct store_key *key);
 /* If a script's command uses a key of the last page, try to lease the keys that
  * follow it. The call must be located afterwards. */
 void cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call);

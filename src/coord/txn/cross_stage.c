@@ -1,6 +1,5 @@
 #include "coord/txn/cross_stage.h"
 
-#include "base/number.h"
 #include "coord/coord_link.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_request.h"
@@ -91,22 +90,6 @@ make_parts(struct cross *cross, struct stage_round *round)
 
 /* ---- replies ---- */
 
-/* Read one line of RESP that has a length, or return -1. */
-static int64_t
-read_length(struct wire_reader *reader)
-{
-    const char *line = reader->at;
-    int64_t length;
-
-    while (wire_u8(reader) != '\n' && !reader->is_bad)
-        ;
-    if (reader->is_bad || reader->at - line < 4 ||
-        !number_parse_int(bytes_of(line + 1, (size_t)(reader->at - line) - 3),
-                          &length))
-        return -1;
-    return length;
-}
-
 /* SPOP would take other members when it is committed. Replace it by SREM. */
 static void
 fix_choice(struct cross *cross, struct cross_step *step)
@@ -117,12 +100,12 @@ fix_choice(struct cross *cross, struct cross_step *step)
     int64_t count = 1, size;
 
     if (reply.size > 0 && (reply.data[0] == '*' || reply.data[0] == '~'))
-        count = read_length(&members);
+        count = request_read_length(&members);
     wire_put_bytes(&args, BYTES_LIT("srem"));
     wire_put_bytes(&args,
                    cross->key_set.keys[*cross_keys_of(cross, step)].name);
     step->arg_count = 2;
-    for (; count > 0 && (size = read_length(&members)) >= 0; count--) {
+    for (; count > 0 && (size = request_read_length(&members)) >= 0; count--) {
         wire_put_bytes(&args, wire_take(&members, (size_t)size));
         (void)wire_take(&members, 2);
         step->arg_count++;
@@ -237,7 +220,8 @@ add_leases(struct cross *cross, struct stage_round *round, uint32_t site)
 
     round->is_leasing = true;
     /* A value that was sent ahead already has its memory. */
-    if (cross->needs_room && cross->transfers.used == 0)
+    if (cross->needs_room && !cross->hold.has_room &&
+        cross->transfers.used == 0)
         request->flags |= BRANCH_NEEDS_ROOM;
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
         if (sites[cross_keys(cross)[i].site].number == sites[site].number)
@@ -321,8 +305,38 @@ add_pending(struct cross *cross, struct stage_round *round, bool skips_writers)
     }
 }
 
-void
-cross_stage(struct cross *cross, struct cross_export *exports, uint32_t count)
+static bool
+may_recover(const struct cross *cross, int64_t until_ms)
+{
+    const struct coord *coord = cross->coord;
+
+    return (cross->ending == CROSS_RETRY || cross->ending == CROSS_LOCKED) &&
+           cross->hold.id != 0 && cross->has_committed && !cross->is_in_doubt &&
+           coord_has_bus(coord) && coord_now(coord) < until_ms;
+}
+
+bool
+cross_recover(struct cross *cross)
+{
+    enum { TIMEOUTS = 4 }; /* enough for an election */
+    int64_t wall_ms = cross->wall_ms;
+
+    if (LIKELY(cross_is_running(cross))) return false;
+    if (cross->recover_until_ms < cross->began_ms)
+        cross->recover_until_ms = coord_now(cross->coord) +
+                                  TIMEOUTS * (int64_t)cross->coord->timeout_ms;
+    while (may_recover(cross, cross->recover_until_ms)) {
+        cross_revive(cross);
+        cross_sleep(cross, RETRY_MS);
+        cross_renew_sites(cross);
+        cross_lease_all(cross);
+        cross->wall_ms = wall_ms;
+    }
+    return cross_is_running(cross);
+}
+
+static void
+stage_once(struct cross *cross, struct cross_export *exports, uint32_t count)
 {
     struct stage_round round = begin_round(cross);
     uint32_t i;
@@ -339,6 +353,16 @@ cross_stage(struct cross *cross, struct cross_export *exports, uint32_t count)
     add_pending(cross, &round, false);
     cross->first_pending = cross_step_count(cross);
     run_round(cross, &round);
+}
+
+void
+cross_stage(struct cross *cross, struct cross_export *exports, uint32_t count)
+{
+    bool was_running = cross_is_running(cross);
+
+    do {
+        stage_once(cross, exports, count);
+    } while (was_running && cross_recover(cross));
 }
 
 void

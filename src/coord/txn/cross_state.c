@@ -214,6 +214,22 @@ cross_place_key(struct cross *cross, uint32_t key)
 }
 
 void
+cross_renew_sites(struct cross *cross)
+{
+    cross_tell_sites(cross, false);
+    cross->id = cross_new_id(cross);
+    for (uint32_t i = 0; i < cross_site_count(cross); i++) {
+        struct cross_site *site = &cross_sites(cross)[i];
+
+        *site = (struct cross_site){.slot = site->slot,
+                                    .writes = site->writes,
+                                    .must_decide = site->must_decide};
+        if (!find_primary(cross, site)) cross_abandon(cross, CROSS_RETRY);
+    }
+    cross->first_pending = 0;
+}
+
+void
 cross_set_branch(struct cross *cross, uint32_t number, bool has_branch)
 {
     uint32_t i;
@@ -273,9 +289,17 @@ cross_tell_sites(struct cross *cross, bool keeps)
 }
 
 /* The id is unique among the ring's transactions, also across restarts. */
-static uint64_t
-new_id(struct coord *coord)
+uint64_t
+cross_new_id(struct cross *cross)
 {
+    struct coord *coord = cross->coord;
+    struct cross_hold *hold = &cross->hold;
+
+    /* A single node has no ledger, and its branches share the hold's lease. */
+    if (hold->id != 0)
+        return coord_is_alone(coord)
+                   ? hold->id
+                   : hold_id_inner(hold->id, hold->inner_ids++);
     coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
     return hash_mix(coord->last_serial,
                     (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
@@ -286,7 +310,7 @@ void
 cross_drop_sites(struct cross *cross)
 {
     cross_tell_sites(cross, false);
-    cross->id = new_id(cross->coord);
+    cross->id = cross_new_id(cross);
     cross->sites.used = 0;
     cross_drop_copies(cross);
     for (uint32_t i = 0; i < cross->key_set.count; i++)

@@ -12,6 +12,7 @@
 #include "coord/state.h"
 #include "redis/command/txn/nest.h"
 #include "storage/txn/branch_format.h"
+#include "storage/txn/hold_id.h"
 #include "storage/txn/key_set.h"
 
 #define CROSS_NOWHERE UINT32_MAX
@@ -92,8 +93,7 @@ enum cross_ending {
 
 /* What a script's SCAN has read ahead: cross_scan.h. */
 struct cross_scan {
-    struct buf options; /* the arguments after the cursor, in wire form */
-    struct buf pattern;
+    struct buf options;      /* the arguments after the cursor, in wire form */
     struct buf found, names; /* struct scanned_key, by position; their text */
     uint64_t at, end;        /* the positions for which `found` is complete */
     uint32_t page, next;     /* in `found`: the last page, and its end */
@@ -115,6 +115,18 @@ struct cross_ahead {
         struct buf reply; /* then */
         uint32_t round_trips;
     } repeats[4];
+};
+
+/* Its hold on all keys: cross_hold.h. */
+struct cross_hold {
+    uint64_t id;         /* 0: it has none */
+    struct buf sets;     /* uint64_t ids */
+    struct lease *lease; /* on a single node */
+    uint32_t inner_ids;
+    bool is_needed;
+    bool is_waived; /* the attempt goes on without, since a set has no quorum */
+    bool is_ending;
+    bool has_room; /* there was memory for writes when it began */
 };
 
 struct cross {
@@ -146,6 +158,7 @@ struct cross {
     bool has_committed; /* something may have been written */
     bool needs_leases;  /* it cannot be a short commit */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
+    struct cross_hold hold;
 
     /* The present attempt. */
     uint64_t id;
@@ -160,7 +173,8 @@ struct cross {
     size_t copy_bytes;
     struct cross_scan scan;
     struct cross_ahead ahead;
-    int64_t began_ms;
+    int64_t began_ms, recover_until_ms;
+    bool is_in_doubt; /* the last commit may have written something */
     enum cross_ending ending;
     struct buf verdict;
     struct buf sites, steps, results, moves; /* arrays of the structs above */
@@ -192,6 +206,15 @@ static inline bool
 cross_is_relayed(const struct cross_site *site)
 {
     return site->number != site->next_hop;
+}
+
+static inline bool
+cross_has_writes(const struct cross *cross)
+{
+    for (uint32_t i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].writes) return true;
+    }
+    return false;
 }
 
 static inline bool
@@ -241,6 +264,9 @@ bool cross_wants_copy(const struct cross *cross, uint32_t key);
 void cross_drop_copies(struct cross *cross);
 /* Give the key a site, unless it has one. Return false if there is none. */
 bool cross_place_key(struct cross *cross, uint32_t key);
+/* End all branches, and find the sites' present primaries. All steps become
+ * pending again. */
+void cross_renew_sites(struct cross *cross);
 void cross_set_branch(struct cross *cross, uint32_t number, bool has_branch);
 /* Run the parts, which cross->op->parts then owns. Return false if the attempt
  * was abandoned. */
@@ -254,6 +280,8 @@ void cross_tell_sites(struct cross *cross, bool keeps);
 void cross_forget_keys(struct cross *cross);
 /* Locate cross->call, and add the keys that it names. */
 void cross_add_declared_keys(struct cross *cross);
+/* Return an id for a commit or flush of the transaction. */
+uint64_t cross_new_id(struct cross *cross);
 /* End all branches, and start afresh with the same keys. */
 void cross_reset(struct cross *cross);
 /* The same, but keep the steps. None of them may have a site. */

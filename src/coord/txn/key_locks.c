@@ -28,7 +28,8 @@ set_locks_holder(const struct local_set *local, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (local == NULL || call->lease_owner == LEASE_OVERRIDE) return NULL;
-    oldest = flush_hold_of(local); /* excludes all other prepares */
+    if (!flush_hold_admits(local, call->lease_owner))
+        oldest = flush_hold_of(local); /* excludes all other prepares */
     if (oldest != NULL && !flush_hold_delays(oldest, call)) return NULL;
     for (uint32_t i = 0; i < count; i++)
         oldest = older(oldest, ledger_holder(&local->ledger, keys[i].hash));
@@ -44,6 +45,19 @@ set_locks_allow_sloppy(const struct local_set *local,
 
 /* ---- Claims ---- */
 
+/* The next hold waits for this, so it is only as long as the claimant needs. */
+void
+set_locks_claim_all(const struct coord *coord, bool has_rounds)
+{
+    struct ledger_claim *all =
+        &coord->ordered.sets->ledgers.claims[FLUSH_LOCK_HASH];
+    int64_t until_ms =
+        coord_now(coord) + (has_rounds ? CLAIM_MS : 2 * RETRY_MS);
+
+    if (all->hash != FLUSH_LOCK_HASH || all->until_ms < until_ms)
+        *all = (struct ledger_claim){FLUSH_LOCK_HASH, until_ms};
+}
+
 /* The lock's age stands in for the time that the claimant needs to return. */
 static void
 claim(const struct coord *coord, const struct ledger_record *holder,
@@ -54,6 +68,10 @@ claim(const struct coord *coord, const struct ledger_record *holder,
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
+    if (hold_id_is_hold(holder->note.transaction)) {
+        set_locks_claim_all(coord, call->lease_owner != 0);
+        return;
+    }
     if (more_ms > coord->timeout_ms) more_ms = coord->timeout_ms;
     for (uint32_t i = 0; i < count; i++) {
         if (coord->ordered.sets->ledgers.locks[keys[i].slot] == 0) continue;
@@ -62,19 +80,42 @@ claim(const struct coord *coord, const struct ledger_record *holder,
     }
 }
 
+static bool
+is_claimed(const struct local_set *local, uint64_t hash, int64_t more_ms)
+{
+    const struct ledger_claim *one =
+        &local->sets->ledgers.claims[hash % LEDGER_CLAIMS];
+
+    return one->hash == hash && one->until_ms != 0 &&
+           local->sets->time.now_ms < one->until_ms + more_ms;
+}
+
 bool
 set_locks_are_claimed(const struct local_set *local,
                       const struct cmd_call *call)
 {
     for (uint32_t i = 0; i < call->key_count; i++) {
-        uint64_t hash = call->keys[i].hash;
-        const struct ledger_claim *one =
-            &local->sets->ledgers.claims[hash % LEDGER_CLAIMS];
-
-        if (one->hash == hash && local->sets->time.now_ms < one->until_ms)
-            return true;
+        if (is_claimed(local, call->keys[i].hash, 0)) return true;
     }
     return false;
+}
+
+/* Once the hold has another set of this node, it renews the claim itself. */
+bool
+set_locks_is_all_claimed(const struct coord *coord,
+                         const struct local_set *local, uint64_t hold)
+{
+    const struct local_set *other;
+
+    for (uint32_t at = 0; (other = sets_next_local(local->sets, &at));) {
+        if (ledger_find(&other->ledger, hold) != NULL &&
+            rset_held_tenure(other->log) != 0)
+            return false;
+    }
+    /* A claimant that has got its leases needs further rounds to commit. */
+    return is_claimed(
+        local, FLUSH_LOCK_HASH,
+        leases_any(&coord->env->shared->leases) ? coord->timeout_ms / 4 : 0);
 }
 
 /* ---- Waiting ---- */
@@ -188,9 +229,14 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
         op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
         claim(coord, holder, call);
     if (is_stuck(coord, holder)) {
-        reply_error(call->reply,
-                    "BUSY a key is locked by a transaction whose outcome is at "
-                    "owners that cannot be reached; nothing was written");
+        reply_error(
+            call->reply,
+            hold_id_is_hold(holder->note.transaction)
+                ? "BUSY a script or transaction holds all keys; nothing "
+                  "was written. SCRIPT KILL can stop a script."
+                : "BUSY a key is locked by a transaction whose outcome "
+                  "is at owners that cannot be reached; nothing was "
+                  "written");
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {
@@ -229,7 +275,8 @@ set_locks_refuse_stage(struct coord *coord, struct op *op,
             sets_find(sets, sets_id(sets, key->slot));
 
         if (local == NULL) continue;
-        oldest = older(oldest, flush_live_hold_of(local));
+        if (!flush_hold_admits(local, call->lease_owner))
+            oldest = older(oldest, flush_live_hold_of(local));
         oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
     }
     is_refused = refuse(coord, op, call, oldest);

@@ -39,6 +39,14 @@ bool set_locks_refuse_short(struct coord *coord, struct op *op,
                             struct cmd_call *call);
 bool set_locks_are_claimed(const struct local_set *local,
                            const struct cmd_call *call);
+/* A transaction's hold has kept out a command, or one that takes several
+ * rounds.
+ */
+void set_locks_claim_all(const struct coord *coord, bool has_rounds);
+/* Return true if a transaction's hold must wait, because earlier ones have kept
+ * commands out. */
+bool set_locks_is_all_claimed(const struct coord *coord,
+                              const struct local_set *local, uint64_t hold);
 /* A prepare ends: wake the workers that have waiters. */
 void set_locks_wake(struct coord *coord);
 

@@ -6,6 +6,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/stubs.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
@@ -268,6 +269,13 @@ hear(struct coord *coord, const struct link *from, struct branch_news news)
         waiting_lock(coord);
         transactions_settle(coord->ordered.sets, news.settled_set,
                             news.transaction);
+        sets_leave(coord->ordered.sets);
+    }
+    if (hold_id_is_hold(news.transaction) && coord_has_bus(coord)) {
+        waiting_lock(coord);
+        flush_hold_renew(coord->ordered.sets, news.transaction,
+                         coord_now(coord) +
+                             (news.keeps ? lifetime_ms(coord) : 1));
         sets_leave(coord->ordered.sets);
     }
     while (link != NULL) {

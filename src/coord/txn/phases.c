@@ -4,6 +4,7 @@
 #include "cluster/replication/host/pause.h"
 #include "cluster/replication/host/transactions.h"
 #include "coord/execute.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/parallel.h"
 #include "coord/txn/check.h"
 #include "coord/txn/key_locks.h"
@@ -45,7 +46,9 @@ admit_record(const struct local_set *local, const struct cmd_call *call,
         return BRANCH_CONFLICT;
     if (head->phase == PHASE_DECIDE)
         return head->fence == local->sets->fence ? BRANCH_OK : BRANCH_LOST;
-    return local->sets->time.now_ms < local->flush_ms ||
+    /* The hold that it waited for may be this transaction's. */
+    return (local->sets->time.now_ms < local->flush_ms &&
+            !hold_id_is_inner(head->transaction)) ||
                    sets_are_paused(local->sets)
                ? BRANCH_LOCKED
                : BRANCH_OK;
@@ -83,6 +86,11 @@ phases_admit(struct execution *exec, struct cmd_call *call)
     struct branch_head head;
 
     if (!branch_read_head(call->args[1], &head)) return true;
+    if (head.phase <= PHASE_DECIDE && hold_id_is_inner(head.transaction) &&
+        !flush_hold_admits(local, head.transaction)) {
+        execute_reply_branch(call, BRANCH_LOST);
+        return false;
+    }
     CHECK_RULES(fence = local->sets->fence);
     switch (head.phase) {
     case PHASE_NONE: return true;
@@ -247,12 +255,40 @@ phases_note_batch(struct execution *exec, const struct cmd_call *call,
     }
 }
 
+/* Whoever waits in a set other than the deciding one has held that one. So one
+ * of the two has lost it, and may wait for the other elsewhere. Recovery asks
+ * which. */
+static void
+doubt_hold(const struct coord *coord, const struct local_set *local)
+{
+    const struct ledger_record *hold = flush_hold_of(local);
+
+    if (hold_id_is_hold(hold->note.transaction) &&
+        hold->resolve_ms != INT64_MAX &&
+        ledger_set_at(&hold->note, 0) != local->set->id)
+        ledger_find(&local->ledger, hold->note.transaction)->resolve_ms =
+            coord_now(coord);
+}
+
 bool
 phases_delay_flush(const struct coord *coord, struct op *op,
-                   struct local_set *local)
+                   struct local_set *local, uint64_t id)
 {
-    if (local->ledger.prepares == 0) return false;
-    local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
+    bool is_inside = flush_hold_admits(local, id);
+
+    /* A flush whose hold has ended is refused. */
+    if (hold_id_is_inner(id) && !is_inside) return false;
+    if (local->ledger.prepares > (is_inside ? 1 : 0)) {
+        /* A hold keeps new prepares out by itself. */
+        if (flush_hold_of(local) == NULL) {
+            local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
+        } else if (!is_inside) {
+            doubt_hold(coord, local);
+        }
+    } else if (!hold_id_is_hold(id) ||
+               !set_locks_is_all_claimed(coord, local, id)) {
+        return false;
+    }
     /* A silent coordinator's transactions are resolved after two timeouts. */
     if (op_age_ms(coord, op) < 4 * coord->timeout_ms)
         waits_stop_timeout(op, WAIT_KEY, coord_now(coord));

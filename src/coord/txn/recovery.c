@@ -103,9 +103,8 @@ start_locked(struct coord *coord)
         if (record == NULL || !local_set_may_write(local)) continue;
         for (; record != NULL; record = ledger_next(&local->ledger, record)) {
             /* A flush has no lease that would show its coordinator alive. */
-            if (record == flush_hold_of(local) &&
-                flush_hold_age_ms(coord, record) <
-                    2 * (int64_t)coord->timeout_ms)
+            if (flush_is_record(record) &&
+                flush_hold_is_awaited(coord, local, record))
                 continue;
             if (is_due(coord, record))
                 return begin_attempt(coord, local, record);
@@ -183,7 +182,7 @@ recovery_join(struct coord *coord, struct op *op)
     waiting_lock(coord);
     local = sets_find(coord->ordered.sets, head.set);
     if (local != NULL) record = ledger_find(&local->ledger, head.transaction);
-    if (record != NULL && record == flush_hold_of(local)) {
+    if (record != NULL && flush_is_record(record)) {
         if (head.phase == PHASE_ASK)
             next = flush_step_recover(coord, local, record,
                                       buf_bytes(&op->parts->part[0].reply));

@@ -29,6 +29,7 @@
 #include "storage/persist/journal.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/moving.h"
+#include "storage/txn/hold_id.h"
 
 /* Return true if the handler has written the replies that it owes since
  * `start`. One too few or too many would shift all later ones. */
@@ -114,6 +115,7 @@ cmd_is_held(const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (call->lease_owner == LEASE_OVERRIDE) return false; /* it is prepared */
+    if (hold_id_is_inner(call->lease_owner)) return false; /* a move waits */
     for (i = 0; i < count; i++) {
         if (store_key_is_held(call->store, &keys[i]) &&
             !(may_finish && leases_any(leases) &&
@@ -231,7 +233,12 @@ run_unlocked(struct cmd_call *call, bool has_key)
         store_unlock(call->store, slot);
     } else if (spec->key_shape == CMD_KEYS_NONE) {
         cmd_clock_update(call);
-        run_spec(call);
+        if (UNLIKELY(cmd_is_over_all_keys(spec)) && !call->is_in_exec &&
+            hold_id_has_all_leases(&call->env->shared->leases)) {
+            cmd_defer(call, CMD_REFUSED);
+        } else {
+            run_spec(call);
+        }
     } else if (spec->route != CMD_ROUTE_BATCH) {
         run_many(call,
                  has_key && (call->is_in_batch || (spec->flags & CMD_ATTEMPT) ||

@@ -200,8 +200,8 @@ CASE(keyless, a_script_that_touches_a_key_runs_in_the_set)
     /* The set hands it back, and has undone its write. */
     SAYS(sim, follower,
          "EVAL \"local n = redis.call('incr', 'n') return n + "
-         "redis.call('dbsize')\" 0",
-         ":7\r\n");
+         "#redis.call('info', 'none')\" 0",
+         ":6\r\n");
     cr_assert(eq(u64, cross_transactions(follower), 1));
     end();
 }

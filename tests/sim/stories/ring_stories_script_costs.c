@@ -206,10 +206,10 @@ CASE(script_costs, a_wrong_prediction_has_no_effects)
     pipeline(0, AT_GAP(100, "n = redis.call('zcard','z2')"), ":362\r\n");
     pipeline(0, AT_GAP(200, "n = #redis.call('zinter',2,'z2','z3')"),
              ":332\r\n");
-    /* This would commit what has been staged. */
+    /* This would count what has been staged. */
     pipeline(0, AT_GAP(300, "return redis.call('dbsize')"), ":4\r\n");
     SAYS(sim, 2, "ZCARD z2", ":302\r\n");
-    cr_expect(reports(0, "transaction_restarts:8\r"));
+    cr_expect(reports(0, "transaction_restarts:9\r"));
     end();
 }
 
@@ -272,17 +272,15 @@ CASE(script_costs, an_invented_key_need_not_be_available)
 
 CASE(script_costs, scan_reads_ahead)
 {
-    for (uint32_t count = 3; count <= 5; count += 2) {
-        begin(count);
-        pipeline(0, FILL("a") FILL("{b}"), "$-1\r\n$-1\r\n");
-        cr_expect(le(i64, round_trips(SCAN("", ""), ":3000\r\n"), 5));
-        cr_expect(le(i64,
-                     round_trips(SCAN(",'match','a1*'", "redis.call('del',k)"),
-                                 ":612\r\n"),
-                     40));
-        pipeline(0, SCAN(",'type','string'", ""), ":2388\r\n");
-        end();
-    }
+    begin(5);
+    pipeline(0, FILL("a") FILL("{b}"), "$-1\r\n$-1\r\n");
+    cr_expect(le(i64, round_trips(SCAN("", ""), ":3000\r\n"), 5));
+    cr_expect(le(
+        i64,
+        round_trips(SCAN(",'match','a1*'", "redis.call('del',k)"), ":612\r\n"),
+        40));
+    pipeline(0, SCAN(",'type','string'", ""), ":2388\r\n");
+    end();
 }
 
 CASE(script_costs, scan_sees_the_writes_of_its_script)

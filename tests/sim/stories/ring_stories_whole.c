@@ -193,9 +193,11 @@ CASE(ring_whole, a_replaced_primary_lists_nothing_in_strict_mode)
 
 CASE(ring_whole, a_strict_connection_lists_no_keys_without_a_quorum)
 {
-    struct sim *sim = ring_of(&SLOPPY, 3, 366);
+    const struct sim_ring unset = {.replicas = 3};
+    struct sim *sim = ring_of(&unset, 3, 366);
 
     SAYS(sim, 0, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
     sim_crash(sim, 1, false);
     sim_crash(sim, 2, false);
     SAYS_SOON(sim, 0, "SET k v", "+OK\r\n");

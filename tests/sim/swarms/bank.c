@@ -25,6 +25,7 @@ enum {
     "redis.call('hset', k, 'balance', b + x, ARGV[2], x) "                     \
     "redis.call('hincrby', k, ARGV[3], x) end "                                \
     "add(" from ", -ARGV[1]) for i = 1, ARGV[4] do end "                       \
+    "if math.fmod(ARGV[1], 50) == 0 then redis.call('keys', 'none') end "      \
     "add(" to ", 0 + ARGV[1]) return 1"
 /* Two undeclared keys start a dry run, which sees the second account empty. */
 #define DETOUR_LUA "redis.call('exists', 'detour' .. ARGV[2]) "
@@ -218,6 +219,7 @@ say_transfer(struct teller *teller, const int64_t *balances)
             amount);
         say(teller, "HINCRBY account%u b%u %lld", account, teller->index,
             amount);
+        if (amount % 50 == 0) say(teller, "DBSIZE");
     }
     say(teller, "EXEC");
     transfer->ending = ENDED_UNKNOWN;

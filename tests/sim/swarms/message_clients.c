@@ -38,15 +38,15 @@ struct heard {
     "EVAL \"redis.call('PUBLISH', 'c', '=@,' .. redis.call('INCR', 'n'))\" 1 " \
     "n\n"
 
-/* `@` is the message's index, and `#` a key with events. DBSIZE makes a
+/* `@` is the message's index, and `#` a key with events. INFO makes a
  * cross-node transaction. Those without keys come first. */
 static const char *const KINDS[] = {
     "PUBLISH c =@,0\n",
     "EVAL \"" PLAIN "\" 0\n",
     "MULTI\nPUBLISH c =@,0\nEXEC\n",
     "MULTI\nINCR m\nPUBLISH c =@,0\nEXEC\n",
-    "MULTI\nDBSIZE\nINCR m\nPUBLISH c =@,0\nEXEC\n",
-    "EVAL \"redis.call('DBSIZE') " PLAIN "\" 1 m\n",
+    "MULTI\nINFO none\nINCR m\nPUBLISH c =@,0\nEXEC\n",
+    "EVAL \"redis.call('INFO', 'none') " PLAIN "\" 1 m\n",
     "EVAL \"" PLAIN "\" 1 m\n",
     "MULTI\n" NUMBERED "EXEC\n",
     NUMBERED,

@@ -203,6 +203,10 @@ describe_keys(const struct branch *branch)
 
         reply_number(call->reply, object != NULL ? object_version(object) : 0,
                      8);
+        /* DBSIZE counts an expired key until it is freed. */
+        if (object == NULL)
+            object = store_get(call->store, &call->keys[i],
+                               STORE_NO_TOUCH | STORE_HEAD, 0);
         reply_number(call->reply,
                      object != NULL ? codec_plain_bytes(object) : 0, 8);
     }

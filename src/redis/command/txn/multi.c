@@ -190,6 +190,7 @@ multi_queue(struct cmd_call *call)
     multi->queue[multi->count++] =
         (struct queued){call->spec, args, call->arg_count};
     multi->flags |= call->spec->flags;
+    if (cmd_is_over_all_keys(call->spec)) multi->flags |= CMD_WHOLE;
     multi->bytes += bytes + sizeof(struct queued);
     reply_status(call->reply, "QUEUED");
 }

@@ -77,6 +77,8 @@ void local_nest_forget(struct cmd_call *call);
  * key.
  */
 bool local_nest_has_met_key(const struct cmd_env *env);
+/* The same for KEYS, SCAN, DBSIZE and RANDOMKEY, which also count as a key. */
+bool local_nest_has_met_listing(const struct cmd_env *env);
 void local_nest_free(struct local_nest *local);
 
 #endif

@@ -1,0 +1,227 @@
+#include "coord/txn/cross_hold.h"
+
+#include "coord/one_set/flush_step.h"
+#include "coord/one_set/waiting.h"
+#include "coord/quorum.h"
+#include "coord/scatter/leadership.h"
+#include "coord/scatter/split_writes.h"
+#include "coord/txn/cross_phases.h"
+#include "coord/txn/cross_request.h"
+#include "coord/txn/lease_queue.h"
+#include "coord/txn/participant.h"
+#include "redis/command/gates.h"
+
+static uint32_t
+set_count(const struct cross_hold *hold)
+{
+    return (uint32_t)(hold->sets.used / sizeof(uint64_t));
+}
+
+static uint64_t
+set_at(const struct cross_hold *hold, uint32_t at)
+{
+    return ((const uint64_t *)(const void *)hold->sets.data)[at];
+}
+
+bool
+cross_hold_require(struct cross *cross)
+{
+    if (cross->hold.is_needed) return true;
+    cross->hold.is_needed = cross->needs_leases = true;
+    cross_abandon(cross, CROSS_RESTART);
+    return false;
+}
+
+/* ---- On a single node ---- */
+
+/* Nothing can be evicted from a leased slot, so memory is checked first. */
+static void
+lease_all_slots(struct cross *cross)
+{
+    struct coord *coord = cross->coord;
+    struct cross_hold *hold = &cross->hold;
+    uint32_t count = store_slot_count(coord->store);
+    uint16_t *slots = mem_must_array(NULL, count, sizeof(*slots));
+    const struct lease_request request = {
+        .kind = LEASE_TRANSACTION,
+        .worker = coord->env->worker,
+        .owner = hold->id,
+        .ticket = lease_queue_ticket(coord, cross->op),
+        .is_script = (cross->flags & BRANCH_SCRIPT) != 0};
+
+    hold->has_room =
+        !(cross->flags & BRANCH_WRITES) || gates_has_room(&cross->call);
+    for (uint32_t i = 0; i < count; i++)
+        slots[i] = (uint16_t)i;
+    hold->lease = leases_enter(lease_table(coord), &request, slots, count);
+    mem_free(slots);
+    while (cross_is_running(cross) &&
+           !leases_try(lease_table(coord), hold->lease, coord_now(coord)))
+        cross_sleep(cross, 1);
+    /* A command that began before the lease may still be running. */
+    store_lock_all(coord->store);
+    store_unlock_all(coord->store);
+}
+
+/* ---- In a ring ---- */
+
+/* List the sets, with that of slot 0 first. Return true if one runs as a fork.
+ */
+static bool
+list_sets(struct cross *cross)
+{
+    const struct coord *coord = cross->coord;
+    struct sets *sets = coord->ordered.sets;
+    uint64_t seen[SLOT_COUNT / 64] = {0};
+    bool has_fork = false;
+
+    cross->hold.sets.used = 0;
+    waiting_lock(coord);
+    for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
+        uint64_t id = sets_id(sets, slot);
+        uint32_t index = ring_set_index(id);
+        struct set_route route;
+
+        if (seen[index / 64] >> index % 64 & 1) continue;
+        seen[index / 64] |= UINT64_C(1) << index % 64;
+        buf_must_add(&cross->hold.sets, &id, sizeof(id));
+        if (id != 0 && sets_route(sets, id, &route)) {
+            has_fork |= route.acting != RING_NOBODY;
+        } else {
+            cross_abandon(cross, CROSS_RETRY);
+        }
+    }
+    sets_leave(sets);
+    return has_fork;
+}
+
+/* Run a step in some of the sets. Abandon the attempt unless all accept it. */
+static void
+run_step(struct cross *cross, enum flush_phase phase, uint32_t from,
+         uint32_t until)
+{
+    const struct cross_hold *hold = &cross->hold;
+    struct buf first = {0};
+    struct parts *parts;
+
+    if (from == until) return;
+    parts = parts_new(JOIN_TRANSACTION, 2);
+    wire_put_u64(&first, set_at(hold, 0));
+    for (uint32_t i = from; i < until; i++)
+        flush_step_add(parts,
+                       &(struct flush_step){.phase = phase,
+                                            .db = -1,
+                                            .id = hold->id,
+                                            .set = set_at(hold, i),
+                                            .others = buf_bytes(&first)});
+    buf_deinit(&first);
+    if (!cross_round(cross, parts)) return;
+    for (uint32_t i = 0; i < parts->count; i++) {
+        struct bytes reply = buf_bytes(&parts->part[i].reply);
+        struct wire_reader rest;
+
+        if (!bytes_equal(reply, BYTES_LIT(":0\r\n")) &&
+            !request_lacked_quorum(cross, reply))
+            (void)request_check(cross, reply, &rest);
+    }
+}
+
+static void
+hold_all_sets(struct cross *cross)
+{
+    struct cross_hold *hold = &cross->hold;
+
+    run_step(cross, FLUSH_HOLD, 0, 1);
+    if (!cross_is_running(cross)) hold->sets.used = sizeof(uint64_t);
+    run_step(cross, FLUSH_HOLD, 1, set_count(hold));
+}
+
+/* Return false if the attempt goes on without a hold, or has been abandoned. */
+static bool
+may_hold_sets(struct cross *cross)
+{
+    struct coord *coord = cross->coord;
+
+    if (!cmd_has_level(coord->env->shared, FEATURE_LEVEL_13)) return false;
+    while (cross_is_running(cross) && !split_writes_admit(coord, cross->op))
+        cross_sleep(cross, RETRY_MS);
+    cross->hold.is_waived =
+        list_sets(cross) && !leadership_is_strict(coord, cross->op->own);
+    return cross_is_running(cross) && !cross->hold.is_waived;
+}
+
+/* ---- Both ---- */
+
+void
+cross_hold_take(struct cross *cross)
+{
+    struct cross_hold *hold = &cross->hold;
+    bool is_alone = coord_is_alone(cross->coord);
+
+    if (!hold->is_needed || hold->id != 0 || !cross_is_running(cross) ||
+        (!is_alone && !may_hold_sets(cross)))
+        return;
+    hold->id = hold_id_new(cross_new_id(cross));
+    cross->id = cross_new_id(cross);
+    if (is_alone) {
+        lease_all_slots(cross);
+    } else {
+        hold_all_sets(cross);
+    }
+    cross->began_ms = coord_now(cross->coord);
+}
+
+void
+cross_hold_check(struct cross *cross)
+{
+    const struct cross_hold *hold = &cross->hold;
+
+    /* It may have read a fork. */
+    if (hold->is_waived && cross->coord->view->sloppy_quorum != 1 &&
+        (cross_phases_quorum(cross).mode == MODE_STRICT ||
+         quorum_guards_claim(cross->coord, &cross->call)))
+        cross_abandon(cross, CROSS_RETRY);
+    /* The only set checks it with the write. */
+    if (hold->id != 0 && set_count(hold) > 1)
+        run_step(cross, FLUSH_CHECK, 0, set_count(hold));
+}
+
+void
+cross_hold_release(struct cross *cross, bool confirms)
+{
+    struct cross_hold *hold = &cross->hold;
+    enum cross_ending ending = cross->ending;
+
+    if (hold->id == 0) return;
+    if (hold->lease != NULL) {
+        lease_queue_leave(cross->coord, &hold->lease);
+    } else {
+        cross_revive(cross);
+        hold->is_ending = true;
+        run_step(cross, FLUSH_RELEASE, 0, set_count(hold));
+        if (!cross->is_cancelled && (!confirms || ending != CROSS_RUNNING))
+            cross->ending = ending;
+        cross->nest.is_abandoned = !cross_is_running(cross);
+    }
+    buf_deinit(&hold->sets);
+    *hold = (struct cross_hold){.is_needed = true};
+}
+
+/* An old set is sealed only without a hold, and the transaction's requests
+ * would wait for the new ones. Any member may become a primary, so all are
+ * told. */
+void
+cross_hold_renew(struct cross *cross)
+{
+    struct coord *coord = cross->coord;
+    const struct cross_hold *hold = &cross->hold;
+    struct branch_news news = {.transaction = hold->id};
+
+    if (hold->id == 0 || hold->lease != NULL || hold->is_ending) return;
+    news.keeps = ring_set_epoch(set_at(hold, 0)) ==
+                 sets_status(coord->ordered.sets)->epoch;
+    for (uint32_t node = 1; node < RING_NUMBERS; node++) {
+        if (ring_map_has_member(ring_view_map(coord->view), node))
+            participant_tell(coord, node, news);
+    }
+}

@@ -16,7 +16,7 @@ enum {
     SURVEY_MS = 20,
     HEARING_MS = LINK_SILENT_MS, /* for peers that have not announced yet */
     /* For a holder to find the primary too. Its links are being redialled. */
-    FINDING_MS = BUS_BACKOFF_MAX_MS + HEARING_MS,
+    FINDING_MS = BUS_DEAD_MS + BUS_BACKOFF_MAX_MS,
 };
 
 struct announced_holder {
@@ -215,6 +215,17 @@ has_just_returned(const struct sets *sets, const struct set_view *view,
                                    outage->began_ms < woke_ms + FINDING_MS));
 }
 
+/* Even a short outage counts: this node may have noticed it after the holder.
+ */
+static bool
+may_find_primary(const struct sets *sets, const struct set_view *view)
+{
+    int64_t since_ms = sets->time.now_ms - FINDING_MS;
+
+    return sets->held_writes.woke_ms > since_ms ||
+           view->outage.ended_ms > since_ms;
+}
+
 static void
 follow_holder(struct sets *sets, uint16_t node, struct bytes items,
               struct buf *ids)
@@ -227,7 +238,7 @@ follow_holder(struct sets *sets, uint16_t node, struct bytes items,
         const struct set_view *view = generation_view(&sets->present, id);
 
         if (view != NULL && set_view_has_quorum(view) &&
-            (tenure != 0 || has_just_returned(sets, view, FINDING_MS)))
+            (tenure != 0 || may_find_primary(sets, view)))
             buf_must_add(ids, &id, sizeof(id));
     }
     mark_sets(sets, node, ids);

@@ -36,6 +36,14 @@ served_ticket(const struct hub *hub, const struct hub_peer *peer)
                                        : atomic_load(&hub->signals->confirmed);
 }
 
+/* The same for the writes that it has run as a primary. */
+static uint64_t
+led_ticket(const struct hub *hub, const struct hub_peer *peer)
+{
+    return min_u64(served_ticket(hub, peer),
+                   peer->run.leads ? UINT64_MAX : peer->run.replaced_ticket);
+}
+
 /* Return true if the peer may have answered a publisher without this node's
  * ACK.
  */
@@ -74,7 +82,7 @@ failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     }
     if (peer->run.is_stopping || !has_led_since(peer, now_ms - RESEND_MS))
         return;
-    hub->failover.ticket = served_ticket(hub, peer);
+    hub->failover.ticket = led_ticket(hub, peer);
     hub->failover.until_ms = now_ms + RESEND_MS;
 }
 
@@ -163,7 +171,7 @@ failover_ticket(const struct hub *hub, const struct hub_peer *sender,
 
         if (peer != sender && (has_failed || peer->run.is_old) &&
             has_led_since(peer, now_ms - RESEND_MS))
-            ticket = max_u64(ticket, served_ticket(hub, peer));
+            ticket = max_u64(ticket, led_ticket(hub, peer));
     }
     return ticket;
 }
@@ -206,6 +214,7 @@ static void
 note_replaced(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 {
     peer->run.led_ms = now_ms;
+    peer->run.replaced_ticket = hub->ticket;
     /* A successor of release 1.0 does not tell what it answers from the log. */
     if (peer->reach != HUB_REACHABLE && !peer->run.is_stopping &&
         (peer->run.is_old || has_old_peer(hub)))

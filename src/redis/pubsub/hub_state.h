@@ -35,7 +35,8 @@ struct peer_run {
     int64_t led_ms;      /* when it last ceased to be a primary */
     int64_t returned_ms; /* when it last became reachable as a primary */
     int64_t reset_ms, stopping_ms;
-    uint64_t reset_ticket; /* hub.ticket when its healthy link broke, or 0 */
+    uint64_t replaced_ticket; /* hub.ticket at led_ms */
+    uint64_t reset_ticket;    /* hub.ticket when its healthy link broke, or 0 */
     uint64_t known_ticket; /* the last that it has acknowledged on any feed */
     uint64_t echo;         /* see late.c */
     uint8_t flags;         /* of its last data packet */

@@ -206,7 +206,8 @@ run_division(struct ordered_world *world, struct message_clients *clients)
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
     recover(world, clients);
-    message_clients_check_closed(clients, 0);
+    /* The new sets hand over, which can lose a reply and its messages. */
+    message_clients_check_closed(clients, ALL_HOMES);
 }
 
 static void

@@ -3,11 +3,11 @@
  *
  *     KULA.SEARCH head index keys query [option ...]
  *
- *     head    u64 hash of the schema | u32 wanted | u8 flags | bitmap of slots
- * | the index's tally (query/tally.h), if the scores need one flags   1: read
- * the results; 2: count; 4 times the default dialect keys    bytes name ...;
- * empty for all keys reply   '#' | u64 total | u64 malformed | hit ..., the
- * best one first
+ *     head    u64 hash of the schema | u32 wanted | u8 flags |
+ *             bitmap of slots | the tally (query/tally.h), if scores need one
+ *     flags   1: read the results; 2: count; 4 times the default dialect
+ *     keys    bytes name ...; empty for all keys
+ *     reply   '#' | u64 total | u64 malformed | hit ..., the best one first
  *             '#' | the tally of the slots, if it was asked to count
  *     hit     bytes key | bytes sort value | bytes content | bytes distance
  *
@@ -59,8 +59,8 @@ search_put_head(struct buf *out, const struct search_head *head)
 {
     wire_put_u64(out, head->schema_hash);
     wire_put_u32(out, head->wanted);
-    wire_put_u8(
-        out, (uint8_t)(head->reads | head->counts << 1 | head->dialect << 2));
+    wire_put_u8(out, (uint8_t)(head->reads | head->counts << 1 |
+                               (int)head->dialect << 2));
     wire_put_raw(out, head->bitmap);
     wire_put_raw(out, head->tally);
 }

@@ -13,7 +13,7 @@
 enum { CODE_PAGE_ENTRIES_MAX = 64 };
 
 struct code_page {
-    struct chain link; /* while it has a free entry */
+    struct chain link;       /* while it has a free entry */
     struct code_page *older; /* never changes */
     uint64_t used;
     struct row *owners[CODE_PAGE_ENTRIES_MAX];

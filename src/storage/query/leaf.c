@@ -14,7 +14,8 @@ enum {
     WORD_WORK = 15,
     STEM_WORK = 300,
     EDIT_WORK = 30,
-    STEM_TAIL_MAX = 2, /* bytes at a stem's end that its word may lack */
+    STEM_TAIL_MAX = 2,       /* bytes at a stem's end that its word may lack */
+    CHARACTER_BYTES_MAX = 4, /* even in malformed UTF-8, so an edit is quick */
 };
 
 static bool
@@ -172,7 +173,7 @@ take_character(struct bytes *text)
 {
     struct bytes character = bytes_of(text->data, text->size > 0);
 
-    while (character.size < text->size &&
+    while (character.size < min_u64(text->size, CHARACTER_BYTES_MAX) &&
            (text->data[character.size] & 0xc0) == 0x80)
         character.size++;
     *text = bytes_of(text->data + character.size, text->size - character.size);

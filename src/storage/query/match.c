@@ -30,13 +30,21 @@ subject_of(const struct document *document)
                             read_value, document, 0};
 }
 
+uint64_t
+match_work_limit(uint64_t bytes)
+{
+    return WORK_MAX + BYTE_WORK_MAX * bytes;
+}
+
 static void
 limit_work(struct query *query, const struct document *document)
 {
+    uint64_t bytes = 0;
+
     if (query->work > query->work_max) return;
-    query->work_max = query->work + WORK_MAX;
     for (uint32_t i = 0; i < query->schema->field_count; i++)
-        query->work_max += BYTE_WORK_MAX * document->values[i].size;
+        bytes += document->values[i].size;
+    query->work_max = query->work + match_work_limit(bytes);
 }
 
 /* Split the document once for all terms of the query. */

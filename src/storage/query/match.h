@@ -8,6 +8,8 @@
 
 #include "storage/query/leaf.h"
 
+/* Return the work that a test may take, for a document of so many bytes. */
+uint64_t match_work_limit(uint64_t bytes);
 /* The exact test. With KNN, the document must also have that vector. The result
  * is wrong if query->work has passed query->work_max; the caller resets both.
  */

@@ -990,6 +990,41 @@ CASE(scan, finds_a_word_in_a_text_that_is_too_long_to_list)
     world_end(&world);
 }
 
+/* The row has all of this text, so the store's limit would never apply. */
+CASE(scan, limits_the_work_for_a_row)
+{
+    static const uint32_t counts[] = {100, 20000};
+    struct collection_edit edit;
+    struct collection *hash;
+    struct store_key key;
+    struct world world;
+
+    begin_filled(&world, (struct setup){.slots = 8, .keys = 10});
+    key = store_key(world.store, 0, BYTES_LIT("d:short"));
+    hash = edit_begin(&edit, world.store, &key, TYPE_HASH, WALL);
+    put_field(hash, "t", BYTES_LIT("short"), 0);
+    put_field(hash, "x", BYTES_LIT("mango melon lemon grape peach guava"), 0);
+    edit_commit(&edit, world.store);
+    settle(&world);
+    for (uint32_t i = 0; i < ARRAY_LEN(counts); i++) {
+        struct scan_request request;
+        struct buf text = {0};
+        struct scan *scan;
+
+        buf_must_printf(&text, "@t:{short} (");
+        for (uint32_t n = 0; n < counts[i]; n++)
+            buf_must_printf(&text, "%s|", "%%%zzzzzzzz%%%");
+        buf_must_add(&text, "z)", sizeof("z)"));
+        request = request_for(&world, text.data, "SCORER DOCSCORE");
+        scan = scan_all(&request);
+        cr_assert(scan_failure(scan) == (i == 0 ? SCAN_OK : SCAN_TOO_SLOW));
+        scan_free(scan);
+        query_free(request.query);
+        buf_deinit(&text);
+    }
+    world_end(&world);
+}
+
 enum { WIDE = 300, WIDE_KEYS = 2000 };
 
 /* Clusters around a common direction, of any length. A few have none. */

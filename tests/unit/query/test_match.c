@@ -223,6 +223,8 @@ CASE(match, a_fuzzy_word_counts_edits_of_characters)
     expect_matches("t=Grüße kitten", "",
                    "%grüße%;%gruße%;%grße%;%grüßen%;%%gruse%%;%%%sitting%%%",
                    "%gruse%;%%sitting%%;%iktten%;@u:%kitten%");
+    expect_matches("t=ab", "", "%ab\x80\x80\x80%",
+                   "%ab\x80\x80\x80\x80\x80\x80\x80\x80%");
 }
 
 CASE(match, points_filters_and_fields_without_an_index)

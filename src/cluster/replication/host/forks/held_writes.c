@@ -210,20 +210,24 @@ has_just_returned(const struct sets *sets, const struct set_view *view,
     int64_t since_ms = sets->time.now_ms - ms;
 
     if (!sets->sloppy.limits.can_fork) return false;
-    return woke_ms > since_ms || (outage->ended_ms > since_ms &&
-                                  (outage->ended_ms > outage->wait_ends_ms ||
-                                   outage->began_ms < woke_ms + FINDING_MS));
+    return woke_ms > since_ms ||
+           (outage->ended_ms > since_ms &&
+            (outage->earlier_ms >= sets->sloppy.limits.wait_ms ||
+             outage->began_ms < woke_ms + FINDING_MS));
 }
 
 /* Even a short outage counts: this node may have noticed it after the holder.
- */
+ * The handovers that follow one neither end the wait nor begin another. */
 static bool
 may_find_primary(const struct sets *sets, const struct set_view *view)
 {
+    const struct outage *outage = &view->outage;
     int64_t since_ms = sets->time.now_ms - FINDING_MS;
 
-    return sets->held_writes.woke_ms > since_ms ||
-           view->outage.ended_ms > since_ms;
+    if (set_view_has_quorum(view) && sets->held_writes.woke_ms > since_ms)
+        return true;
+    return (set_view_has_quorum(view) || outage->is_waiting) &&
+           outage->ended_ms > since_ms && outage->earlier_ms >= ACTING_AFTER_MS;
 }
 
 static void
@@ -237,8 +241,8 @@ follow_holder(struct sets *sets, uint16_t node, struct bytes items,
         uint64_t id = wire_u64(&reader) ^ HELD_BIT, tenure = wire_u64(&reader);
         const struct set_view *view = generation_view(&sets->present, id);
 
-        if (view != NULL && set_view_has_quorum(view) &&
-            (tenure != 0 || may_find_primary(sets, view)))
+        if (view != NULL && ((tenure != 0 && set_view_has_quorum(view)) ||
+                             may_find_primary(sets, view)))
             buf_must_add(ids, &id, sizeof(id));
     }
     mark_sets(sets, node, ids);

@@ -7,10 +7,10 @@
  * lacks its writes. Every node marks their slots, as own_writes.h does for its
  * own writes, and has a slot delivered before a command uses it (urgent.h).
  *
- * A node marks a set only while it finds a primary with a quorum. If the holder
- * finds none, it is on another side of a partition, and is awaited only just
- * after this node's own outage. For a moment, this node then also waits for the
- * peers that it has yet to hear, if they are enough to hold a write.
+ * A node marks a set only once it has found a primary with a quorum. If the
+ * holder finds none, it is on another side of a partition, and is awaited only
+ * just after this node's own outage. For a moment, this node then also waits
+ * for the peers that it has yet to hear, if they are enough to hold a write.
  *
  * The marks count in sets->own_writes, so a healthy ring pays no further test.
  * The lock must be held.

@@ -324,6 +324,69 @@ CASE(heirs, a_cache_that_loses_one_copy_at_a_time_keeps_its_keys)
     sim_free(sim);
 }
 
+/* Five copies, of which two commit a write and four elect a primary. */
+static struct sim *
+cache_of_five(uint32_t *primary)
+{
+    static struct sim_ring ring;
+    struct sim *sim;
+
+    ring = SLOPPY;
+    ring.replicas = 5;
+    sim = ring_of(&ring, 5, 1);
+    for (uint32_t node = 0; node < 5; node++)
+        store_limit(sim_store(sim, node), 0, POLICY_ALLKEYS_LRU);
+    SAYS(sim, 0, "SET session old", OK);
+    (void)sim_run_for(sim, 1000);
+    *primary = primary_of(sim, 0, 5, "session");
+    return sim;
+}
+
+/* The nodes crash together, and return empty. */
+static void
+crash_caches(struct sim *sim, uint32_t first, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        sim_crash(sim, (first + i) % 5, false);
+    sim_heal(sim);
+    for (uint32_t i = 0; i < count; i++) {
+        sim_start(sim, (first + i) % 5);
+        store_limit(sim_store(sim, (first + i) % 5), 0, POLICY_ALLKEYS_LRU);
+    }
+    becomes_quiet(sim, 5, LONG_MS);
+}
+
+CASE(heirs, a_primary_with_a_surviving_follower_keeps_its_keys)
+{
+    for (uint32_t count = 2; count <= 3; count++) {
+        uint32_t primary;
+        struct sim *sim = cache_of_five(&primary);
+
+        crash_caches(sim, primary + 1, count);
+        for (uint32_t node = 0; node < 5; node++)
+            SAYS(sim, node, "GET session", OLD);
+        cr_assert(!says(sim, primary, "KULA.EVENTS", "may have missed"));
+        sim_free(sim);
+    }
+}
+
+/* Whether or not a voter of its successor survives to depose it. */
+CASE(heirs, a_replaced_primary_of_five_revives_no_key)
+{
+    for (uint32_t count = 2; count <= 4; count++) {
+        uint32_t primary;
+        struct sim *sim = cache_of_five(&primary);
+
+        sim_partition(sim, 1U << primary, 31 & ~(1U << primary));
+        (void)sim_run_for(sim, 6000);
+        SAYS(sim, (primary + 1) % 5, "DEL session", ":1\r\n");
+        crash_caches(sim, primary + 1, count);
+        for (uint32_t node = 0; node < 5; node++)
+            SAYS(sim, node, "GET session", NIL);
+        sim_free(sim);
+    }
+}
+
 static void
 commit(struct sim *sim, uint32_t node, struct layout *next)
 {

@@ -22,6 +22,18 @@ lost_quorum_note_removed(struct sets *sets,
     }
 }
 
+/* A rival needs the votes of an election quorum. While fewer owners have lost
+ * their data, one of its voters would depose this primary before they count
+ * again. So five copies with a W of 2 keep their keys if two followers crash.
+ */
+static bool
+is_current(const struct local_set *local, uint32_t losses)
+{
+    return !rset_is_unproven(local->log) &&
+           (uint32_t)__builtin_popcount(losses) <
+               ring_set_election_quorum(local->set);
+}
+
 /* With a W of 1, the user has accepted that any loss costs writes. */
 static bool
 has_lost_quorum(struct local_set *local)
@@ -30,7 +42,7 @@ has_lost_quorum(struct local_set *local)
     const struct generation *generation;
     uint32_t losses = rset_losses(local->log), count = 0;
 
-    if (LIKELY(losses == 0)) return false;
+    if (LIKELY(losses == 0) || is_current(local, losses)) return false;
     generation = ring_sets_find(sets->present.table, local->set->id) != NULL
                      ? &sets->present
                      : &sets->before;

@@ -4,7 +4,8 @@
  * When a commit quorum of a set loses its data, the set goes on from a survivor
  * that may have missed any write. That primary drops every key that its policy
  * lets it evict, before it serves one. The other members get that by repair.
- * Protected keys stay, and so does everything after an operator's removal.
+ * Protected keys stay. So does everything after an operator's removal, or if
+ * enough owners survive to show that the primary has not been replaced.
  */
 #ifndef CLUSTER_REPLICATION_HOST_LOST_QUORUM_H
 #define CLUSTER_REPLICATION_HOST_LOST_QUORUM_H

@@ -10,9 +10,16 @@
 void
 rset_accept_losses(struct rset *set)
 {
-    set->lost = 0;
+    set->lost = set->last_lost = 0;
+    set->is_unproven = false;
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].is_accounted = true;
+}
+
+bool
+rset_is_unproven(const struct rset *set)
+{
+    return set->is_unproven;
 }
 
 /* A copy that has only what its own files had, as after a power failure or a
@@ -24,7 +31,8 @@ set_losses_begin_tenure(struct rset *set, bool is_proven)
         rset_accept_losses(set);
         return;
     }
-    set->lost = 0;
+    set->lost = set->last_lost = 0;
+    set->is_unproven = true;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
@@ -37,11 +45,12 @@ set_losses_begin_tenure(struct rset *set, bool is_proven)
 }
 
 /* An owner can recover on the word of a restarted one that we have yet to hear.
- * Its loss is remembered until then. */
+ * Its loss is remembered until then. One message can bring both the recovery
+ * and the news of that restart. */
 uint32_t
 rset_losses(struct rset *set)
 {
-    uint32_t lost = set->lost;
+    uint32_t lost = set->lost, present = 0;
     bool is_awaiting = false;
 
     if (set->own->role != SET_PRIMARY) return 0;
@@ -49,9 +58,11 @@ rset_losses(struct rset *set)
         const struct set_owner *owner = &set->owners[i];
 
         if (LIKELY(owner->is_accounted)) continue;
-        lost |= (uint32_t)owner->status.may_have_lost << i;
+        present |= (uint32_t)owner->status.may_have_lost << i;
         is_awaiting |= !owner->is_heard && !set_is_removed(set, i);
     }
+    lost |= present | (is_awaiting ? set->last_lost : 0);
+    set->last_lost = present;
     set->lost = is_awaiting ? lost : 0;
     return lost & set->electors;
 }

@@ -13,6 +13,10 @@ struct rset;
  * was last known to be current. Call it after every event that brings a status
  * or removes an owner. */
 uint32_t rset_losses(struct rset *set);
+/* At a primary: return true if it was elected as a last resort, and the host
+ * has accepted no losses since. Otherwise it can lack only a later tenure's
+ * entries. */
+bool rset_is_unproven(const struct rset *set);
 /* The host has dealt with those losses. */
 void rset_accept_losses(struct rset *set);
 

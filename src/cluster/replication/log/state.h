@@ -128,8 +128,9 @@ struct rset {
     /* The primary's log end as it learned of our run. */
     struct position recovery_end;
 
-    uint32_t lost;     /* losses.c */
-    bool was_repaired; /* a repair has begun in this run */
+    uint32_t lost, last_lost; /* losses.c */
+    bool was_repaired;        /* a repair has begun in this run */
+    bool is_unproven;         /* see rset_is_unproven() */
 
     uint64_t jump_index; /* see set_copy_jump() */
     struct set_feed feed;

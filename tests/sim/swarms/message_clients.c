@@ -38,15 +38,24 @@ struct heard {
     "EVAL \"redis.call('PUBLISH', 'c', '=@,' .. redis.call('INCR', 'n'))\" 1 " \
     "n\n"
 
-/* `@` is the message's index, and `#` a key with events. INFO makes a
- * cross-node transaction. Those without keys come first. */
+/* INFO makes a cross-node transaction. So does DBSIZE in a MULTI. With DBSIZE,
+ * such a transaction holds all keys. */
+#define CROSS_SCRIPT "EVAL \"redis.call('INFO', 'none') "
+#define CROSS_MULTI "MULTI\nINFO none\n"
+#define HOLDING_MULTI "MULTI\nDBSIZE\n"
+
+/* `@` is the message's index, and `#` a key with events. Those without keys
+ * come first. */
 static const char *const KINDS[] = {
     "PUBLISH c =@,0\n",
     "EVAL \"" PLAIN "\" 0\n",
     "MULTI\nPUBLISH c =@,0\nEXEC\n",
     "MULTI\nINCR m\nPUBLISH c =@,0\nEXEC\n",
-    "MULTI\nINFO none\nINCR m\nPUBLISH c =@,0\nEXEC\n",
-    "EVAL \"redis.call('INFO', 'none') " PLAIN "\" 1 m\n",
+    CROSS_MULTI "INCR m\nPUBLISH c =@,0\nEXEC\n",
+    CROSS_SCRIPT PLAIN "\" 1 m\n",
+    HOLDING_MULTI "INCR m\nPUBLISH c =@,0\nEXEC\n",
+    CROSS_SCRIPT "redis.call('DBSIZE') " PLAIN "\" 1 m\n",
+    "EVAL \"redis.call('DBSIZE') " PLAIN "\" 1 m\n",
     "EVAL \"" PLAIN "\" 1 m\n",
     "MULTI\n" NUMBERED "EXEC\n",
     NUMBERED,
@@ -109,8 +118,11 @@ watch_primary(struct message_clients *all)
 static bool
 is_logged(const struct sent *sent)
 {
-    return sent->kind >= KEYLESS_KINDS &&
-           strstr(KINDS[sent->kind], "DBSIZE") == NULL;
+    const char *kind = KINDS[sent->kind];
+
+    return sent->kind >= KEYLESS_KINDS && strstr(kind, CROSS_SCRIPT) == NULL &&
+           strstr(kind, CROSS_MULTI) == NULL &&
+           strstr(kind, HOLDING_MULTI) == NULL;
 }
 
 /* Return a bit for each subscriber that the node reaches late. */

@@ -521,7 +521,8 @@ check_delay(struct caller *client)
                      (long long)(now_ms - client->sent_ms));
 }
 
-/* A read lease may outlast the start of an outage. */
+/* A read lease may outlast the start of an outage. A quorum of owners serves on
+ * until its links have shown that it is on a minority. */
 static void
 check_barred(struct caller *client, const struct command *command)
 {
@@ -532,7 +533,11 @@ check_barred(struct caller *client, const struct command *command)
         sim_now_ms(world->sim) >= outage->end_ms)
         return;
     for (uint32_t i = 0; i < command->use_count; i++) {
-        if (command->uses[i].is_barred)
+        const struct use *use = &command->uses[i];
+
+        if (use->is_barred &&
+            (client->sent_ms >= outage->start_ms + BOUND_MINORITY_MS ||
+             !reaches_quorum(client, use->reg)))
             ordered_fail(
                 world,
                 "node %u served a request of kind %d on too small a side",

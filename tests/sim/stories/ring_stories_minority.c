@@ -230,7 +230,8 @@ CASE(minority, the_smaller_of_two_zones_serves_and_is_not_removed)
     sim_free(sim);
 }
 
-CASE(minority, a_zone_that_self_healing_removes_has_taken_no_write)
+/* Its two nodes could have the only copies of a write from before. */
+CASE(minority, a_cut_off_zone_takes_no_write_and_is_not_removed)
 {
     struct sim *sim = ring_in(6, 3, 0);
 
@@ -238,7 +239,10 @@ CASE(minority, a_zone_that_self_healing_removes_has_taken_no_write)
     cut_off(sim, ZONE, 6, 1000);
     cr_assert(eq(u32, served_keys(sim, 0, "SET {", "lost", false), 0));
     (void)sim_run_for(sim, 100 * 1000);
-    cr_assert(eq(u32, members_layout(sim_members(sim, 1))->count, 4));
+    cr_assert(eq(u32, members_layout(sim_members(sim, 1))->count, 6));
+    sim_heal(sim);
+    is_equal(sim, 6);
+    has_keys(sim, 0, KEYS, "old");
     sim_free(sim);
 }
 

@@ -809,8 +809,9 @@ get_lost(struct sim *sim, uint32_t count)
     reply = sim_call(sim, a, line.data);
     (void)snprintf(head, sizeof(head), "*%u\r\n$100\r\n", count);
     cr_expect(strncmp(reply, head, strlen(head)) == 0, "%.60s", reply);
-    cr_expect(store_external_count(sim_store(sim, a)) == 0);
+    /* The next primary can answer before this copy is repaired. */
     becomes_quiet(sim, 3, QUIET_MS);
+    cr_expect(store_external_count(sim_store(sim, a)) == 0);
     buf_deinit(&line);
 }
 

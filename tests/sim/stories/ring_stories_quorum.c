@@ -4,6 +4,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "base/glob.h"
 #include "cluster/replication/host/state.h"
 
 #include <stdio.h>
@@ -117,13 +118,13 @@ CASE(ring_quorum, it_keeps_its_place_in_a_pipeline)
                        "KULA.QUORUM W 2\r\nSET b 2\r\nGET a\r\nGET b\r\n"));
     (void)sim_run_for(sim, 5000);
     buf_must_add(&replies, "", 1);
-    cr_expect(
-        eq(str, replies.data,
-           (char *)(uintptr_t) "+OK\r\n+OK\r\n+OK\r\n-NOQUORUM nothing was "
-                               "written; timed out waiting for a primary with "
-                               "enough owners "
-                               "(refused)\r\n+OK\r\n+OK\r\n$1\r\n1\r\n"
-                               "$1\r\n2\r\n"));
+    /* Which wait times out depends on where the primary is. */
+    cr_expect(glob_match(
+                  BYTES_LIT("+OK\r\n+OK\r\n+OK\r\n-NOQUORUM nothing was "
+                            "written; timed out waiting for *enough "
+                            "owners*)\r\n+OK\r\n+OK\r\n$1\r\n1\r\n$1\r\n2\r\n"),
+                  bytes_str(replies.data), false),
+              "%s", replies.data);
     sim_disconnect(sim, conn);
     buf_deinit(&replies);
     sim_free(sim);

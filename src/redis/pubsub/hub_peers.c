@@ -171,6 +171,22 @@ set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
     arrival_wake(hub);
 }
 
+/* A loading node has no links, so a feed that has not opened meanwhile says
+ * nothing about its peer. The wait for it starts again. */
+static void
+end_joining(struct hub *hub)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+
+        peer->is_new |= peer->is_late && peer->reach != HUB_REACHABLE;
+        peer->is_late = false;
+        peer->is_wanted = false; /* keep_lease() restarts a closed feed */
+    }
+}
+
 void
 hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
 {
@@ -184,6 +200,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     hub->self = ring->self;
     if (hub->is_joining) hub->started_until_ms = time.now_ms + FEED_SILENCE_MS;
     if (hub->is_joining || ring->is_joining) waking_begin(hub, time.now_ms);
+    if (hub->is_joining && !ring->is_joining) end_joining(hub);
     hub->is_joining = ring->is_joining;
     for (i = 0; i < ring->count; i++) {
         hub_add_peer(hub, members[i].node, time)->is_far = members[i].is_far;

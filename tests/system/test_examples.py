@@ -20,7 +20,8 @@ VARIES = {
     "connecting.md": ['"6379"'],
     "latency.md": [r"127.0.0.1:\d{5}", r"on \d'", "No key stands out.",
                    "No clients.", "^None."],
-    "server-view.md": [r"fd=\d+"]}
+    "server-view.md": [r"fd=\d+"],
+    "sizing.md": ["148|156"]}  # after migration.md, whose export is a backup
 # By default, a page with its own servers waits for --full.
 MARKS = {"first-ring.md": [pytest.mark.ci], "consistency.md": [pytest.mark.ci],
          "kubernetes.md": [pytest.mark.full],  # needs helm

@@ -438,6 +438,8 @@ CASE(ring_wait, in_a_transaction_it_does_not_wait)
 
     sim_crash(sim, 2, true);
     (void)sim_run_for(sim, 3000);
+    /* As in Redis, it counts the copies of the writes before the EXEC. */
+    SAYS_ON(sim, 0, 0, "SET k before", "+OK\r\n");
     SAYS_ON(sim, 0, 0, "MULTI", "+OK\r\n");
     SAYS_ON(sim, 0, 0, "SET k v", "+QUEUED\r\n");
     SAYS_ON(sim, 0, 0, "WAIT 2 0", "+QUEUED\r\n");

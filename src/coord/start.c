@@ -21,6 +21,7 @@
 #include "coord/search/serve.h"
 #include "coord/txn/cross.h"
 #include "coord/txn/finishing.h"
+#include "coord/txn/key_locks.h"
 #include "coord/txn/participant.h"
 #include "coord/txn/phases.h"
 #include "coord/txn/transaction.h"
@@ -60,6 +61,10 @@ static struct outcome
 run_after_hold(struct coord *coord, struct routing *routing,
                struct cmd_call *call)
 {
+    if (set_locks_has_stuck_hold(coord))
+        return execute_refuse(coord, routing, call, ALL_KEYS_BUSY_ERROR);
+    /* Without a bus, nothing else stops its timeout. */
+    if (routing->op != NULL) op_extend(coord, routing->op);
     if (routing->op == NULL ||
         hold_id_has_all_leases(&coord->env->shared->leases))
         return route_wait(coord, routing, call, WAIT_FLUSH);
@@ -88,6 +93,8 @@ start_keyless(struct coord *coord, struct routing *routing,
         return run_after_hold(coord, routing, call);
     if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)
         return execute_local(coord, routing, call);
+    if (must_wait && set_locks_has_stuck_hold(coord))
+        return execute_refuse(coord, routing, call, ALL_KEYS_BUSY_ERROR);
     /* Other nodes may have switched to the next rules. */
     if (must_wait && store_is_holding(coord->store))
         return route_wait(coord, routing, call, WAIT_OWNERSHIP);

@@ -7,6 +7,7 @@
 #include "coord/scatter/split_writes.h"
 #include "coord/txn/cross_phases.h"
 #include "coord/txn/cross_request.h"
+#include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
 #include "coord/txn/participant.h"
 #include "redis/command/gates.h"
@@ -30,6 +31,13 @@ cross_hold_require(struct cross *cross)
     cross->hold.is_needed = cross->needs_leases = true;
     cross_abandon(cross, CROSS_RESTART);
     return false;
+}
+
+static void
+give_up_if_stuck(struct cross *cross)
+{
+    if (set_locks_has_stuck_hold(cross->coord))
+        cross_answer(cross, BYTES_LIT("-" ALL_KEYS_BUSY_ERROR "\r\n"));
 }
 
 /* ---- On a single node ---- */
@@ -56,8 +64,10 @@ lease_all_slots(struct cross *cross)
     hold->lease = leases_enter(lease_table(coord), &request, slots, count);
     mem_free(slots);
     while (cross_is_running(cross) &&
-           !leases_try(lease_table(coord), hold->lease, coord_now(coord)))
-        cross_sleep(cross, 1);
+           !leases_try(lease_table(coord), hold->lease, coord_now(coord))) {
+        give_up_if_stuck(cross);
+        if (cross_is_running(cross)) cross_sleep(cross, 1);
+    }
     /* A command that began before the lease may still be running. */
     store_lock_all(coord->store);
     store_unlock_all(coord->store);
@@ -65,15 +75,19 @@ lease_all_slots(struct cross *cross)
 
 /* ---- In a ring ---- */
 
-/* List the sets, with that of slot 0 first. Return true if one runs as a fork.
- */
-static bool
+struct outages {
+    bool has_fork;
+    bool is_waiting; /* a set makes its commands wait for a quorum */
+};
+
+/* List the sets, with that of slot 0 first. */
+static struct outages
 list_sets(struct cross *cross)
 {
     const struct coord *coord = cross->coord;
     struct sets *sets = coord->ordered.sets;
     uint64_t seen[SLOT_COUNT / 64] = {0};
-    bool has_fork = false;
+    struct outages outages = {0};
 
     cross->hold.sets.used = 0;
     waiting_lock(coord);
@@ -86,13 +100,14 @@ list_sets(struct cross *cross)
         seen[index / 64] |= UINT64_C(1) << index % 64;
         buf_must_add(&cross->hold.sets, &id, sizeof(id));
         if (id != 0 && sets_route(sets, id, &route)) {
-            has_fork |= route.acting != RING_NOBODY;
+            outages.has_fork |= route.acting != RING_NOBODY;
+            outages.is_waiting |= route.is_waiting;
         } else {
             cross_abandon(cross, CROSS_RETRY);
         }
     }
     sets_leave(sets);
-    return has_fork;
+    return outages;
 }
 
 /* Run a step in some of the sets. Abandon the attempt unless all accept it. */
@@ -141,12 +156,20 @@ static bool
 may_hold_sets(struct cross *cross)
 {
     struct coord *coord = cross->coord;
+    struct outages outages;
 
     if (!cmd_has_level(coord->env->shared, FEATURE_LEVEL_13)) return false;
-    while (cross_is_running(cross) && !split_writes_admit(coord, cross->op))
+    /* To wait for one set while holding the others would stop them all. */
+    for (;;) {
+        outages = list_sets(cross);
+        if (!cross_is_running(cross) ||
+            (!outages.is_waiting && split_writes_admit(coord, cross->op)))
+            break;
         cross_sleep(cross, RETRY_MS);
+    }
+    give_up_if_stuck(cross);
     cross->hold.is_waived =
-        list_sets(cross) && !leadership_is_strict(coord, cross->op->own);
+        outages.has_fork && !leadership_is_strict(coord, cross->op->own);
     return cross_is_running(cross) && !cross->hold.is_waived;
 }
 

@@ -210,13 +210,41 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
 
 /* A low threshold is meant for scripts. */
 static bool
-is_stuck(const struct coord *coord, const struct ledger_record *holder)
+is_stuck(const struct coord *coord, int64_t since_ms)
 {
     int64_t most_ms = settings_int(coord->env->shared->settings,
                                    SETTING_BUSY_REPLY_THRESHOLD);
-    int64_t age_ms = coord_now(coord) - holder->since_ms;
+    int64_t age_ms = coord_now(coord) - since_ms;
 
     return most_ms > 0 && age_ms >= most_ms && age_ms >= 4 * coord->timeout_ms;
+}
+
+bool
+set_locks_has_stuck_hold(const struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    const struct local_set *local;
+    bool has_one = false;
+
+    if (coord_is_alone(coord)) {
+        struct holder holder = leases_holder(&coord->env->shared->leases, 0);
+
+        return hold_id_is_hold(holder.owner) &&
+               is_stuck(coord, holder.since_ms);
+    }
+    if (sets->ledgers.prepares == 0) return false;
+    waiting_lock(coord);
+    for (uint32_t at = 0; !has_one && (local = sets_next_local(sets, &at));) {
+        const struct ledger_record *hold = flush_live_hold_of(local);
+
+        /* Unless it is being renewed, this copy may have missed its end. */
+        has_one = hold != NULL && hold_id_is_hold(hold->note.transaction) &&
+                  hold->resolve_ms != INT64_MAX &&
+                  hold->resolve_ms > coord_now(coord) &&
+                  is_stuck(coord, hold->since_ms);
+    }
+    sets_leave(sets);
+    return has_one;
 }
 
 /* A branch must not wait, because it may hold what the other one needs. */
@@ -228,15 +256,13 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
     if (call->lease_owner != 0 ||
         op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
         claim(coord, holder, call);
-    if (is_stuck(coord, holder)) {
-        reply_error(
-            call->reply,
-            hold_id_is_hold(holder->note.transaction)
-                ? "BUSY a script or transaction holds all keys; nothing "
-                  "was written. SCRIPT KILL can stop a script."
-                : "BUSY a key is locked by a transaction whose outcome "
-                  "is at owners that cannot be reached; nothing was "
-                  "written");
+    if (is_stuck(coord, holder->since_ms)) {
+        reply_error(call->reply,
+                    hold_id_is_hold(holder->note.transaction)
+                        ? ALL_KEYS_BUSY_ERROR
+                        : "BUSY a key is locked by a transaction whose outcome "
+                          "is at owners that cannot be reached; nothing was "
+                          "written");
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {

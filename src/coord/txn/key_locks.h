@@ -11,6 +11,10 @@
 #include "cluster/replication/host/access.h"
 #include "coord/state.h"
 
+#define ALL_KEYS_BUSY_ERROR                                                    \
+    "BUSY a script or transaction holds all keys; nothing was written. "       \
+    "SCRIPT KILL can stop a script."
+
 /* ---- With the sets' lock. `local` may be NULL. ---- */
 
 /* Return the oldest other transaction that has locked a key, or NULL. */
@@ -47,6 +51,10 @@ void set_locks_claim_all(const struct coord *coord, bool has_rounds);
  * commands out. */
 bool set_locks_is_all_claimed(const struct coord *coord,
                               const struct local_set *local, uint64_t hold);
+/* Return true if a transaction has held all keys for so long that other
+ * commands get ALL_KEYS_BUSY_ERROR. It takes the sets' lock itself, and also
+ * works on a single node. */
+bool set_locks_has_stuck_hold(const struct coord *coord);
 /* A prepare ends: wake the workers that have waiters. */
 void set_locks_wake(struct coord *coord);
 

@@ -352,6 +352,55 @@ CASE(ring_hold, lasts_as_long_as_its_script_and_ends_with_script_kill)
     sim_free(sim);
 }
 
+CASE(ring_hold, an_endless_one_makes_commands_over_all_keys_busy)
+{
+    static const char *const lines[] = {
+        "DBSIZE\r\n", "SCAN 0\r\n", "KEYS *\r\n", "FLUSHALL\r\n",
+        "EVAL \"redis.call('info') return redis.call('dbsize')\" 0\r\n"};
+
+    for (uint32_t size = 0; size < ARRAY_LEN(SIZES); size++) {
+        struct scene scene;
+        struct sim *sim;
+
+        begin(&scene, SIZES[size], 7);
+        sim = scene.sim;
+        SAYS(sim, 0, "SET k v", "+OK\r\n");
+        sim_say(sim, 0, 1,
+                "EVAL \"redis.call('select',1) redis.call('flushdb') "
+                "while true do end\" 0\r\n");
+        (void)sim_run_for(sim, 200);
+        for (uint32_t i = 0; i < ARRAY_LEN(lines); i++) {
+            uint32_t node = i % scene.nodes;
+            const char *reply;
+
+            sim_say(sim, node, 0, lines[i]);
+            reply = sim_hear(sim, node, 0, 1);
+            cr_assert(strncmp(reply, "-BUSY", 5) == 0, "%u nodes, %s: %s",
+                      scene.nodes, lines[i], reply);
+        }
+        SAYS(sim, 0, "SCRIPT KILL", "+OK\r\n");
+        SAYS_SOON(sim, 0, "DBSIZE", ":1\r\n");
+        sim_free(sim);
+    }
+}
+
+CASE(ring_hold, none_begins_while_a_set_waits_for_its_quorum)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 7);
+    uint32_t owners[3];
+
+    owners_of(sim, 5, "k", owners);
+    sim_crash(sim, owners[1], true);
+    sim_crash(sim, owners[2], true);
+    (void)sim_run_for(sim, 1000);
+    sim_say(sim, owners[0], 0, "MULTI\r\nDBSIZE\r\nEXEC\r\n");
+    (void)sim_run_for(sim, 500);
+    cr_assert(eq(u32, count_prepares(sim, 5), 0));
+    cr_assert(eq(str, (char *)(uintptr_t)sim_hear(sim, owners[0], 0, 3),
+                 "+OK\r\n+QUEUED\r\n*1\r\n:0\r\n"));
+    sim_free(sim);
+}
+
 static void
 count_under_fault(uint32_t seed)
 {

@@ -247,3 +247,30 @@ CASE(loss, the_keys_of_a_client_that_has_gone_are_untracked_in_steps)
     cr_expect(*tracked == 0);
     hub_free(b.hub);
 }
+
+CASE(loss, a_long_load_does_not_confirm_a_subscription_without_a_peer)
+{
+    const struct hub_member member = {.node = PEER, .reach = HUB_UNREACHABLE};
+    struct hub_ring ring = {1, true, &member, 1};
+
+    /* The load ends before, at and after the time that a feed has to open. */
+    for (int steps = 1; steps <= 9; steps++) {
+        struct bench b = {.now_ms = 1};
+        uint64_t ticket;
+
+        b.hub = hub_new(1, (uint8_t[32]){0}, &b.signals);
+        ring.is_joining = true;
+        hub_set_ring(b.hub, &ring, (struct hub_time){b.now_ms, 1});
+        ticket = hub_ticket(b.hub, 0);
+        for (int i = 0; i < steps; i++)
+            pass_time(&b, FEED_SILENCE_MS / 4);
+        ring.is_joining = false;
+        hub_set_ring(b.hub, &ring, (struct hub_time){b.now_ms, 1});
+        pass_time(&b, 0);
+        pass_time(&b, FEED_SILENCE_MS - 1);
+        cr_expect(atomic_load(&b.signals.confirmed) < ticket, "%d", steps);
+        pass_time(&b, 1);
+        cr_expect(atomic_load(&b.signals.confirmed) == ticket, "%d", steps);
+        hub_free(b.hub);
+    }
+}

@@ -34,6 +34,10 @@ struct sweep_client {
     int64_t sent_ms;
     bool is_waiting; /* for the end of its round */
     bool is_due;     /* its invalidation, or its SCAN reply */
+    bool was_unsubscribed;
+    /* A subscriber's: the messages that were sent before its confirmation. By
+     * sender, and whether a script sent them. */
+    uint32_t earlier[NODES_MAX][2];
     uint64_t cursor;
     bool has_page[PAGES_MAX];
 };
@@ -204,6 +208,17 @@ take_message(struct sweep_client *client, struct bytes push)
 }
 
 static void
+take_confirmation(struct sweep_client *client)
+{
+    for (uint32_t node = 0; node < client->all->nodes; node++) {
+        const struct sweep_client *senders = client->all->clients[node];
+
+        client->earlier[node][false] = senders[SWEEP_PUBLISH].sent;
+        client->earlier[node][true] = senders[SWEEP_PUBLISHING_SCRIPT].sent;
+    }
+}
+
+static void
 take_keys(struct sweep_client *client, struct bytes reply)
 {
     const char *end = reply.data + reply.size, *at = reply.data;
@@ -247,7 +262,11 @@ take_reply(struct line *line, struct bytes reply)
     bool is_own = line == &client->own;
 
     if (client->kind == SWEEP_SUBSCRIBER) {
-        if (client->answered++ > 0) take_message(client, reply);
+        if (client->answered++ > 0) {
+            take_message(client, reply);
+        } else if (client->was_unsubscribed) {
+            take_confirmation(client);
+        }
         return;
     }
     if (!client->is_waiting) return; /* a reply to the setup, or a flush */
@@ -273,6 +292,8 @@ take_reply(struct line *line, struct bytes reply)
     think(client, begin_round);
 }
 
+static void subscribe_again(void *context);
+
 static void
 on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
 {
@@ -281,7 +302,14 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     size_t at = 0, size;
 
     (void)conn;
-    if (bytes.size == 0) return; /* it is found closed at the end */
+    if (bytes.size == 0) { /* other clients are found closed at the end */
+        struct sweep_client *client = line->client;
+
+        if (client->kind == SWEEP_SUBSCRIBER && !client->all->is_stopping &&
+            !is_troubled(client->all, client->node))
+            think(client, subscribe_again);
+        return;
+    }
     buf_must_add(input, bytes.data, bytes.size);
     while ((size = sim_reply_size(
                 bytes_of(input->data + at, input->used - at))) > 0) {
@@ -331,6 +359,18 @@ start_client(struct sweep_clients *all, uint32_t node, enum sweep_kind kind)
         send_line(&client->own, setup, "");
     }
     sim_at(all->sim, sim_now_ms(all->sim) + START_MS, begin_round, client);
+}
+
+/* As a client library does, so the rest of the trouble is checked too. */
+static void
+subscribe_again(void *context)
+{
+    struct sweep_client *client = context;
+
+    sim_disconnect(client->all->sim, client->own.conn);
+    client->own.input.used = client->answered = 0;
+    client->was_unsubscribed = true;
+    start_client(client->all, client->node, SWEEP_SUBSCRIBER);
 }
 
 static bool
@@ -424,21 +464,28 @@ sweep_clients_errors(const struct sweep_clients *clients)
 }
 
 bool
-sweep_clients_is_unsubscribed(const struct sweep_clients *clients,
-                              uint32_t node)
+sweep_clients_was_unsubscribed(const struct sweep_clients *clients,
+                               uint32_t node)
 {
-    return sim_is_closed(clients->clients[node][SWEEP_SUBSCRIBER].own.conn);
+    const struct sweep_client *client =
+        &clients->clients[node][SWEEP_SUBSCRIBER];
+
+    return client->was_unsubscribed || sim_is_closed(client->own.conn);
 }
 
 uint32_t
 sweep_clients_missed(const struct sweep_clients *clients, uint32_t node,
                      uint32_t sender, enum sweep_kind kind)
 {
-    const bool *has =
-        clients->has_message[node][sender][kind == SWEEP_PUBLISHING_SCRIPT];
+    const struct sweep_client *client =
+        &clients->clients[node][SWEEP_SUBSCRIBER];
+    bool is_script = kind == SWEEP_PUBLISHING_SCRIPT;
+    const bool *has = clients->has_message[node][sender][is_script];
     uint32_t count = 0;
 
-    for (uint32_t i = 1; i <= clients->clients[sender][kind].answered; i++)
+    if (sim_is_closed(client->own.conn)) return 0;
+    for (uint32_t i = client->earlier[sender][is_script] + 1;
+         i <= clients->clients[sender][kind].answered; i++)
         count += !has[i];
     return count;
 }

@@ -66,8 +66,8 @@ void sweep_clients_take_waits(struct sweep_clients *clients,
                               struct sweep_waits waits[SWEEP_KINDS]);
 /* Count the oracles' complaints, each of which was printed. */
 uint32_t sweep_clients_errors(const struct sweep_clients *clients);
-bool sweep_clients_is_unsubscribed(const struct sweep_clients *clients,
-                                   uint32_t node);
+bool sweep_clients_was_unsubscribed(const struct sweep_clients *clients,
+                                    uint32_t node);
 /* Count the messages that a node's subscriber lacks, although a client of this
  * kind at `sender` got its reply. */
 uint32_t sweep_clients_missed(const struct sweep_clients *clients,

@@ -407,6 +407,9 @@ may_unsubscribe(const struct cell *cell, uint32_t node)
     if (is_cell(cell, "frozen+full/*") &&
         (node == cell->node || node == cell->writer_node))
         return true;
+    /* Publishers do not wait for another data centre, so a site that loses its
+     * power can take acknowledged messages with it. */
+    if (is_cell(cell, "site-lost/*")) return true;
     if (is_cell(cell, "cut/*")) return node == cell->node || node == cell->peer;
     return cell->changes > 0 || is_cell(cell, "narrow/primary/*") ||
            (is_troubled(cell, node) && cell->trouble->ends_process);
@@ -415,11 +418,10 @@ may_unsubscribe(const struct cell *cell, uint32_t node)
 static void
 check_messages(struct cell *cell, uint32_t node)
 {
-    if (sweep_clients_is_unsubscribed(cell->clients, node)) {
-        CHECK(cell, may_unsubscribe(cell, node),
-              "node %u closed its subscriber", node);
-        return;
-    }
+    CHECK(cell,
+          !sweep_clients_was_unsubscribed(cell->clients, node) ||
+              may_unsubscribe(cell, node),
+          "node %u closed its subscriber", node);
     for (uint32_t from = 0; from < cell->nodes; from++) {
         uint32_t plain =
             sweep_clients_missed(cell->clients, node, from, SWEEP_PUBLISH);

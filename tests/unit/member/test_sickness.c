@@ -168,15 +168,16 @@ CASE(sickness, only_a_flush_waits_for_the_disk)
 
 CASE(sickness, gossip_may_have_unknown_causes_but_no_missing_fields)
 {
-    static const char body[] = "\xff\x05\x02\0\0\0\x07\0\0\0more";
+    static const char body[] = "\xff\x05\x02\0\0\0\x07\0\0\0\0\0\0\0\0more";
     struct bench_peer peer = bench_peer(5, 2);
     struct bench bench;
 
     start(&bench);
     bench_meet(&bench, &peer);
     for (size_t size = 0; size < sizeof(body); size++)
-        cr_expect(condition_take(bench.members, &peer.id,
-                                 bytes_of(body, size)) == (size >= 10));
+        cr_expect(
+            condition_take(bench.members, &peer.id, bytes_of(body, size)) ==
+            (size >= 15 && size != 16));
     cr_expect(bench.members->by_number[2]->condition.cause == SICK_NONE);
     cr_expect(eq(u32, members_condition(bench.members, 2).report.trip_ms, 7));
     bench_deinit(&bench);

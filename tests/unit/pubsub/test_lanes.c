@@ -26,14 +26,16 @@ CASE(lanes, a_lane_behind_a_stuck_write_has_a_limit)
     hub_free(hub);
 }
 
-/* Pass one message of another node, and return true if it is delivered. */
-static bool
-delivers(struct hub *hub, struct feed_packet *packet, uint64_t tenure,
-         int64_t now_ms)
+/* Pass one message of another node, and return the type of what the worker
+ * gets, or 0. */
+static int
+pass(struct hub *hub, struct feed_packet *packet, uint64_t tenure,
+     int64_t now_ms)
 {
     struct buf frame = {0}, queue = {0};
     struct hub_received received;
-    bool is_delivered;
+    struct item item = {0};
+    struct bytes rest;
 
     feed_packet_write(packet, &frame);
     cr_assert(item_put(&frame, &(struct item){.type = ITEM_MESSAGE,
@@ -45,10 +47,11 @@ delivers(struct hub *hub, struct feed_packet *packet, uint64_t tenure,
     /* The sender must not take a dropped message for a delivered one. */
     cr_expect((received.ack.flags != 0) == (now_ms < FEED_LEASE_MS));
     (void)hub_take(hub, 0, &queue);
-    is_delivered = queue.used > 0;
+    rest = buf_bytes(&queue);
+    cr_expect(rest.size == 0 || item_read(&rest, &item) == ITEM_READ);
     buf_deinit(&frame);
     buf_deinit(&queue);
-    return is_delivered;
+    return (int)item.type;
 }
 
 CASE(lanes, messages_of_a_former_primary_or_an_expired_feed_are_dropped)
@@ -58,11 +61,11 @@ CASE(lanes, messages_of_a_former_primary_or_an_expired_feed_are_dropped)
     struct feed_packet packet = {.epoch = 1, .echo = 1};
 
     cr_assert(hub_subscribe(hub, 0, TOPIC_CHANNEL, BYTES_LIT("c")));
-    cr_expect(delivers(hub, &packet, 7, 0));
-    cr_expect(!delivers(hub, &packet, 6, 0));
-    cr_expect(delivers(hub, &packet, 7, FEED_LEASE_MS - 1));
-    cr_expect(!delivers(hub, &packet, 7, FEED_LEASE_MS));
-    cr_expect(delivers(hub, &packet, 0, FEED_LEASE_MS));
+    cr_expect(pass(hub, &packet, 7, 0) == ITEM_MATCH);
+    cr_expect(pass(hub, &packet, 6, 0) == ITEM_LOSS);
+    cr_expect(pass(hub, &packet, 7, FEED_LEASE_MS - 1) == ITEM_MATCH);
+    cr_expect(pass(hub, &packet, 7, FEED_LEASE_MS) == 0);
+    cr_expect(pass(hub, &packet, 0, FEED_LEASE_MS) == ITEM_MATCH);
     cr_expect(lanes_dropped(hub) == 2);
     hub_unsubscribe(hub, 0, TOPIC_CHANNEL, BYTES_LIT("c"));
     hub_free(hub);

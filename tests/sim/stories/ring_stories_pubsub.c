@@ -319,6 +319,9 @@ first_answer(struct peer *peer, const char *line)
 
 CASE(pubsub, the_first_publish_of_a_restarted_or_new_node_arrives)
 {
+    /* Every second one loses its power. It must not have published before, or
+     * its restart would disconnect the subscriber. */
+    static const uint32_t STARTED[] = {4, 1, 4, 2, 1, 3};
     struct sim_ring ring = SLOPPY;
     struct sim *sim;
     struct peer *peer;
@@ -327,8 +330,8 @@ CASE(pubsub, the_first_publish_of_a_restarted_or_new_node_arrives)
     ring.started = ring.seeds = 4;
     sim = five_nodes(&ring, 9);
     peer = subscriber(sim, 0, "SUBSCRIBE c");
-    for (i = 0; i < 6; i++) {
-        uint32_t node = i == 0 ? 4 : 1 + i % 4;
+    for (i = 0; i < ARRAY_LEN(STARTED); i++) {
+        uint32_t node = STARTED[i];
         struct peer *sender;
 
         if (i > 0) sim_crash(sim, node, i % 2);

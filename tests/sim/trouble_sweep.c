@@ -343,7 +343,13 @@ static void
 restart_site(struct cell *cell)
 {
     for (uint32_t node = 0; node < cell->nodes; node++) {
-        if (is_troubled(cell, node)) trouble_world_restart(&cell->world, node);
+        if (is_troubled(cell, node)) {
+            trouble_world_restart(&cell->world, node);
+        } else if (cell->is_away) {
+            /* This copy cannot prove that it is current. If it is elected, it
+             * keeps only protected keys (host/lost_quorum.h). */
+            store_limit(sim_store(cell->world.sim, node), 0, POLICY_NOEVICTION);
+        }
     }
 }
 

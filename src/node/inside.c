@@ -182,3 +182,22 @@ inside_resume(struct worker *worker)
         worker_wake(worker, session);
     }
 }
+
+/* Here and not in log.c, since messages.c needs it, and log.c calls that. */
+void
+hold_forget(struct worker *worker, struct session *session)
+{
+    if (session->hold != HOLD_WAITING) return;
+    if (session->held_prev != NULL) {
+        session->held_prev->held_next = session->held_next;
+    } else {
+        worker->held = session->held_next;
+    }
+    if (session->held_next != NULL) {
+        session->held_next->held_prev = session->held_prev;
+    } else {
+        worker->held_end = session->held_prev;
+    }
+    atomic_fetch_sub(&worker->held_count, 1);
+    session->hold = HOLD_OVER;
+}

@@ -10,7 +10,6 @@
 #include "bus/link.h"
 
 #include "base/rng.h"
-#include "bus/handshake.h"
 #include "support/frame.h"
 
 #include <stdlib.h>
@@ -173,7 +172,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         wrap(&wrapped, input);
         input = buf_bytes(&wrapped);
     }
-    (void)handshake_read_probe(input);
     run(&one, &ring, is_open, input, input.size + 1, &whole);
     run(&other, &ring, is_open, input, 1 + (data[0] >> 2) + input.size / 512,
         &pieces);

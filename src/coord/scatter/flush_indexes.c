@@ -1,6 +1,7 @@
 #include "coord/scatter/flush_indexes.h"
 
 #include "coord/op.h"
+#include "coord/search/catch_up.h"
 #include "coord/search/state.h"
 #include "redis/command/search/definitions.h"
 

@@ -11,6 +11,7 @@
 #include "coord/queue/client_order.h"
 #include "coord/scatter/primary_slots.h"
 #include "coord/scatter/reply_merge.h"
+#include "coord/search/catch_up.h"
 #include "coord/search/page.h"
 #include "redis/command/search/definitions.h"
 #include "redis/command/search/names.h"

@@ -85,16 +85,6 @@ uint64_t search_find_hash(const struct coord *coord, struct bytes name);
 bool search_load_schema(const struct coord *coord, struct search *search,
                         struct bytes name);
 
-/* Return true if the node has just started, and must ask its peers before it
- * relies on its definitions. */
-bool search_may_lack_definitions(const struct coord *coord,
-                                 const struct op *op);
-/* After these, coord_resume() is called for the op. The first leaves this node
- * and its peers with each other's definitions. */
-WARN_UNUSED struct outcome search_catch_up(struct coord *coord, struct op *op);
-WARN_UNUSED struct outcome search_publish(struct coord *coord, struct op *op,
-                                          struct bytes change);
-
 /* Parse the query with search->dialect, and charge it to the temporary budget.
  * Return false on an error. */
 bool search_parse(const struct coord *coord, struct search *search,

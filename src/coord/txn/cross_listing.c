@@ -1,5 +1,6 @@
 #include "coord/txn/cross_listing.h"
 
+#include "base/glob.h"
 #include "coord/frames.h"
 #include "coord/scatter/scan_window.h"
 #include "coord/txn/cross_request.h"
@@ -7,8 +8,6 @@
 #include "coord/txn/cross_stage.h"
 #include "redis/command/data/scan.h"
 #include "storage/store/moving.h"
-
-#include <strings.h>
 
 enum { RANDOM_TRIES = 4 };
 
@@ -112,10 +111,10 @@ is_listed(const struct scope *scope, struct bytes answer)
 {
     struct bytes type = scope->options.type;
 
+    /* A type's name has no wildcard, so this only ignores case. */
     return answer.size > 3 && !bytes_equal(answer, BYTES_LIT("+none\r\n")) &&
            (!scope->options.has_type ||
-            (answer.size == type.size + 3 &&
-             strncasecmp(answer.data + 1, type.data, type.size) == 0));
+            glob_match(bytes_of(answer.data + 1, answer.size - 3), type, true));
 }
 
 /* List the written keys in the scope, and ask their branches what they are. */

@@ -175,24 +175,6 @@ hold_sent(struct session *session)
 }
 
 void
-hold_forget(struct worker *worker, struct session *session)
-{
-    if (session->hold != HOLD_WAITING) return;
-    if (session->held_prev != NULL) {
-        session->held_prev->held_next = session->held_next;
-    } else {
-        worker->held = session->held_next;
-    }
-    if (session->held_next != NULL) {
-        session->held_next->held_prev = session->held_prev;
-    } else {
-        worker->held_end = session->held_prev;
-    }
-    atomic_fetch_sub(&worker->held_count, 1);
-    session->hold = HOLD_OVER;
-}
-
-void
 hold_release(struct worker *worker)
 {
     struct log *log = worker->strict_log;

@@ -665,6 +665,24 @@ a_feeder_needs_all_that_the_copy_acknowledged(struct world *world)
     a->is_comparison_paused = false;
 }
 
+/* B has missed writes that A has begun to bring to D, and then meets D. */
+static void
+a_feeder_takes_back_no_part_of_a_repair(struct world *world)
+{
+    find_feeder(world);
+    write_beyond_backlog();
+    world_isolate(world, f->id, true);
+    b->is_detector_slow = true;
+    world_isolate(world, b->id, true);
+    write_at(a);
+    restart(d, RESTART_EMPTY);
+    run_until_repairing(d);
+    world_hold(world, b->id, d->id, false);
+    world_settle(world);
+    EXPECT(world, feeder_of(d) == NULL && world->totals.fed_repairs == 0);
+    a->is_comparison_paused = false;
+}
+
 /* The feeder's entries overtake the start of the primary's repair. */
 static void
 a_repair_never_begins_behind_the_copy(struct world *world)
@@ -752,6 +770,7 @@ static const struct story stories[] = {
     SITES_STORY(a_neighbour_refills_an_empty_copy),
     SITES_STORY(empty_copies_wait_for_the_first),
     SITES_STORY(a_feeder_needs_all_that_the_copy_acknowledged),
+    SITES_STORY(a_feeder_takes_back_no_part_of_a_repair),
     SITES_STORY(a_repair_never_begins_behind_the_copy),
     SITES_STORY(the_primary_repairs_a_wrong_copy),
     SITES_STORY(the_primary_repairs_a_forked_copy),

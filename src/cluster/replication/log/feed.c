@@ -81,7 +81,9 @@ is_candidate(const struct rset *set, uint32_t index)
 }
 
 /* A neighbour must not be far behind, nor repair a copy that the primary's
- * backlog continues. */
+ * backlog continues. Nor may it take back what an unfinished repair has
+ * brought.
+ */
 static bool
 suits(const struct rset *set, const struct set_status *primary, uint32_t index)
 {
@@ -90,8 +92,9 @@ suits(const struct rset *set, const struct set_status *primary, uint32_t index)
 
     return is_candidate(set, index) && status->can_feed &&
            status->position.index >= set->past_commits[0] &&
-           (set->own->is_repairing || status->trimmed <= has ||
-            primary->trimmed > has);
+           (set->own->is_repairing
+                ? !position_less(status->position, set->cursor)
+                : status->trimmed <= has || primary->trimmed > has);
 }
 
 /* Return true if the primary will fill this neighbour, which then feeds. */

@@ -158,7 +158,8 @@ has_local_rule(const struct coord *coord)
 }
 
 /* Only a numbered request can take this status. After a relay, the asker is not
- * the client's node. */
+ * the client's node. Once remote owners have replaced late ones, even a read in
+ * this data centre can miss the write. */
 bool
 held_write_add_position(const struct coord *coord, struct op *op)
 {
@@ -166,7 +167,7 @@ held_write_add_position(const struct coord *coord, struct op *op)
     uint32_t asker = coord_link_of(op->asker.link)->number;
 
     if (!op->set.is_foreign || op->set.tenure == 0) return false;
-    if (!op->set.is_written &&
+    if (!op->set.is_written && op->set.scope_late_ms == 0 &&
         ring_view_dc(view, asker) == ring_view_dc(view, view->self) &&
         !(op->asker.hops > 1 && op->touched_count > 0 &&
           set_scope_spans_wan(coord, op->touched->slot)))

@@ -25,7 +25,7 @@ enum {
 static struct ordered_world world;
 
 static struct sim *
-start_with_copies(uint32_t nodes, uint32_t copies)
+start_with_copies(uint32_t nodes, uint32_t copies, uint32_t workers)
 {
     world = (struct ordered_world){.nodes = nodes,
                                    .ring = {.replicas = copies,
@@ -33,7 +33,7 @@ start_with_copies(uint32_t nodes, uint32_t copies)
                                             .wan_delay_ms = WAN_MS / 2,
                                             .scope = "local",
                                             .home = "dc1"}};
-    ordered_start(&world, 1, 1, nodes, getenv("SIM_NOISY") != NULL);
+    ordered_start(&world, 1, workers, nodes, getenv("SIM_NOISY") != NULL);
     cr_assert(world.failure[0] == '\0', "%s", world.failure);
     (void)sim_run_for(world.sim, 3000);
     return world.sim;
@@ -42,7 +42,7 @@ start_with_copies(uint32_t nodes, uint32_t copies)
 static struct sim *
 start_sites(uint32_t nodes)
 {
-    return start_with_copies(nodes, 3);
+    return start_with_copies(nodes, 3, 1);
 }
 
 /* Return how long the command takes on the node's lasting connection. */
@@ -390,7 +390,7 @@ CASE(wan, a_read_at_home_is_not_relayed_to_a_stale_copy)
 CASE(wan, a_remote_relay_does_not_answer_from_its_own_copy)
 {
     for (uint32_t is_crash = 0; is_crash < 2; is_crash++) {
-        struct sim *sim = start_with_copies(4, 2);
+        struct sim *sim = start_with_copies(4, 2, 1);
         uint32_t primary =
             ordered_number(&world, 0) == sets_primary(sim_sets(sim, 0), 0) ? 0
                                                                            : 2;
@@ -433,6 +433,34 @@ CASE(wan, a_nearby_relay_does_not_answer_from_its_own_copy)
         }
         sim_free(sim);
     }
+}
+
+/* A large entry is slow to reach both followers at home, so remote owners
+ * confirm it. The reply overtakes it on another worker's link. */
+CASE(wan, a_follower_at_home_sees_a_write_that_remote_owners_confirmed)
+{
+    enum { BYTES = 100 * 1000, BYTES_PER_MS = 150, WORKERS = 2 };
+    struct sim *sim = start_with_copies(6, 3, WORKERS);
+    uint32_t primary = 0, follower;
+    struct buf line = {0};
+
+    while (ordered_number(&world, primary) != sets_primary(sim_sets(sim, 0), 0))
+        primary += 2;
+    follower = (primary + 2) % 6;
+    sim_limit(sim, primary, follower, BYTES_PER_MS);
+    sim_limit(sim, primary, (primary + 4) % 6, BYTES_PER_MS);
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        line.used = 0;
+        buf_must_printf(&line, "SET k%u %0*d", i, BYTES, 0);
+        buf_must_add(&line, "", 1);
+        cr_assert(strcmp(sim_call_on(sim, follower, i, line.data), OK) == 0);
+        (void)snprintf(line.data, line.used, "EXISTS k%u", i);
+        cr_expect(strcmp(sim_call_on(sim, follower, i, line.data), ":1\r\n") ==
+                  0);
+        (void)sim_run_for(sim, HOLD_MS);
+    }
+    buf_deinit(&line);
+    sim_free(sim);
 }
 
 /* ---- Feeders and traffic ---- */

@@ -134,7 +134,6 @@ subscriber_note_sent(struct cmd_env *env, struct client *client,
     sender = subscriber_of(env, client);
     sender->receipt.serial = receipt.serial;
     sender->receipt.peers |= receipt.peers;
-    /* Holding the replies of ops would stop a pipeline at each of them. */
-    if (client->ops == NULL && sender->wait == HUB_WAIT_NONE)
-        sender->wait = HUB_WAIT_PROMPT;
+    /* If this node died after its reply, nobody would know of a loss. */
+    if (sender->wait == HUB_WAIT_NONE) sender->wait = HUB_WAIT_PROMPT;
 }

@@ -186,6 +186,29 @@ CASE(failovers, a_publisher_that_dies_in_a_partition_closes_every_channel)
     scene_end(&s, (1 << LISTENERS) - 1);
 }
 
+/* In a divided ring, the client's node sends a transaction's message. */
+CASE(failovers, a_publisher_that_dies_after_its_reply_has_delivered)
+{
+    static const char *const LINES[] = {TRANSACTION, SCRIPT,
+                                        "INCR n\nPUBLISH done x"};
+
+    for (size_t i = 0; i < ARRAY_LEN(LINES); i++) {
+        struct scene s = scene_in(five_nodes(&SLOPPY, 1), NODES);
+
+        sim_slow(s.sim, s.home, s.far, 40);
+        peer_send(s.sender, "%s\nPING", LINES[i]);
+        while (strcmp(peer_next(s.sender, RECOVERY_MS), "PONG") != 0)
+            cr_assert(*s.sender->text != '\0');
+        sim_reset_between(s.sim, s.home, s.far);
+        sim_crash(s.sim, s.home, false);
+        HEARS(s.listeners[DONE], "message done x");
+        for (int k = 0; k < LISTENERS; k++)
+            peer_close(s.listeners[k]);
+        peer_close(s.sender);
+        sim_free(s.sim);
+    }
+}
+
 CASE(failovers, a_subscription_in_a_partition_ends_only_if_it_missed_a_message)
 {
     static const struct {

@@ -93,21 +93,26 @@ poll_round(struct coord *coord, struct op *op, struct local_set *local)
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
 
-/* If packets are lost in one direction, the members that no longer answer may
- * still be heard, and the set seems to have its quorum. Then only the command's
- * age shows the outage. A higher R or W that cannot be met is no outage. */
+bool
+waiting_suggests_outage(const struct coord *coord, const struct op *op,
+                        const struct local_set *local)
+{
+    int64_t age_us = (int64_t)(coord->env->wall_us - op->began_us);
+
+    return UNLIKELY(age_us >= (int64_t)OVERDUE_MS * 1000) &&
+           age_us < sets_status(local->sets)->wait_ms * 1000 &&
+           sets_is_ordered(local->sets, local->slots[0]);
+}
+
+/* A higher R or W that cannot be met is no outage. */
 static bool
 is_in_unnoticed_outage(const struct coord *coord, const struct op *op,
                        const struct local_set *local,
                        const struct rset_info *info)
 {
     const struct ring_set *set = local->set;
-    int64_t age_us = (int64_t)(coord->env->wall_us - op->began_us);
 
-    if (LIKELY(age_us < (int64_t)OVERDUE_MS * 1000) ||
-        age_us >= sets_status(local->sets)->wait_ms * 1000 ||
-        !sets_is_ordered(local->sets, local->slots[0]))
-        return false;
+    if (!waiting_suggests_outage(coord, op, local)) return false;
     return op->set.stage == STAGE_COMMITTING
                ? info->commit < op->set.ticket.index
                : op->set.read.copies <= ring_set_overlap(set);

@@ -56,4 +56,11 @@ enum cmd_lost waiting_on_lost_value(void *self, bool is_stub);
 /* For struct cmd_guard. `self` is a struct execution. */
 struct timeline waiting_timeline(void *self);
 
+/* If packets are lost in one direction, the members that no longer answer may
+ * still be heard, and the set seems to have its quorum. Then only the age of an
+ * op that awaits them shows the outage. Return true while its timeout should
+ * stop for that. */
+bool waiting_suggests_outage(const struct coord *coord, const struct op *op,
+                             const struct local_set *local);
+
 #endif

@@ -6,6 +6,7 @@
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/scatter/primary_slots.h"
+#include "coord/waits.h"
 
 enum { OVERDUE_MS = 50 }; /* then every owner is asked */
 
@@ -130,8 +131,11 @@ leadership_poll(struct coord *coord, struct op *op)
             return outcome_wait(op, WAIT_REFUSED);
         question->read.is_overdue = op_age_ms(coord, op) > OVERDUE_MS ||
                                     spans_datacenters(coord, local->set);
-        if (rset_poll_read(local->log, &question->read, &ticket))
+        if (rset_poll_read(local->log, &question->read, &ticket)) {
             *question = proof->questions[--proof->count];
+        } else if (waiting_suggests_outage(coord, op, local)) {
+            waits_stop_timeout(op, WAIT_READ_QUORUM, coord_now(coord));
+        }
     }
     proof->is_over = proof->count == 0;
     return proof->is_over ? outcome_of(op, OUTCOME_RUN_AGAIN)

@@ -191,6 +191,22 @@ CASE(ring_whole, a_replaced_primary_lists_nothing_in_strict_mode)
     }
 }
 
+/* The primary still hears its followers, so it seems to have its quorum. */
+CASE(ring_whole, a_short_one_way_partition_only_delays_a_strict_listing)
+{
+    struct sim *sim = ring_of(&STRICT, 3, 365);
+    uint32_t primary = primary_of(sim, 0, 3, "k");
+
+    SAYS(sim, primary, "SET k v", "+OK\r\n");
+    sim_cut(sim, primary, (primary + 1) % 3, true);
+    sim_cut(sim, primary, (primary + 2) % 3, true);
+    sim_say(sim, primary, 0, "DBSIZE\r\n");
+    (void)sim_run_for(sim, 1900);
+    sim_heal(sim);
+    cr_assert(strcmp(sim_hear(sim, primary, 0, 1), ":1\r\n") == 0);
+    sim_free(sim);
+}
+
 CASE(ring_whole, a_strict_connection_lists_no_keys_without_a_quorum)
 {
     const struct sim_ring unset = {.replicas = 3};

@@ -491,8 +491,7 @@ plan(struct world *world, uint32_t nodes)
         config->nodes > 3 && (world->tag_count > 1 || clients->has_rules)) {
         if (clients->jobs & 1u << ATOMIC_MARK_MERGEABLE)
             clients->jobs |= 1u << ATOMIC_MARK_MULTI;
-        clients->jobs &=
-            ~(1u << ATOMIC_MARK_MERGEABLE | 1u << ATOMIC_INCRBY_MULTI);
+        clients->jobs &= ~(1u << ATOMIC_MARK_MERGEABLE);
     }
 }
 

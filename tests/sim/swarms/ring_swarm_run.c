@@ -404,7 +404,10 @@ add_datacenters(struct world *world, struct sim_ring *ring)
     ring->scope = scopes[rng_below(dice, ARRAY_LEN(scopes))];
     ring->home = rng_below(dice, 4) != 0 ? "dc1" : NULL;
     plan->has_stale_reads =
-        strcmp(ring->scope, "each") != 0 || world->with.quorums;
+        strcmp(ring->scope, "local") == 0 || world->with.quorums;
+    /* With the default scope, only unset quorums promise current reads. */
+    if (strcmp(ring->scope, "all") == 0 && !plan->has_stale_reads)
+        ring->read_quorum = ring->write_quorum = 0;
     plan->nodes =
         ring->datacenters * ring->replicas + (uint32_t)rng_below(dice, 2);
     if (plan->joiners > 1) plan->joiners = 1;

@@ -142,6 +142,28 @@ CASE(ring_outages, a_node_that_wakes_waits_for_the_writes_that_it_has_missed)
     uses_write_of_outage(true, true);
 }
 
+/* The old primary has taken the write. It reaches its followers again, and so
+ * resumes, before it hears that they have elected another. */
+CASE(ring_outages, a_replaced_primary_that_resumes_still_announces_its_writes)
+{
+    for (int64_t ms = 70; ms < 120; ms += 30) {
+        struct scene scene = scene_of(&SLOPPY, 832);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[0];
+        int64_t end_ms = sim_now_ms(sim) + LONG_MS;
+
+        sim_pause(sim, scene.lone, end_ms);
+        sim_pause(sim, scene.follower, end_ms);
+        (void)sim_run_for(sim, LONG_MS - 1000);
+        SAYS(sim, scene.primary, "SET k new", "+OK\r\n");
+        sim_slow(sim, scene.primary, scene.lone, 20);
+        sim_slow(sim, scene.primary, scene.follower, 20);
+        (void)sim_run(sim, end_ms + ms);
+        SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+        sim_free(sim);
+    }
+}
+
 CASE(ring_outages, marks_end_although_a_member_stays_down)
 {
     struct scene scene = scene_of(&SLOPPY, 831);

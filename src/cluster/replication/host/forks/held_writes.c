@@ -49,16 +49,26 @@ is_prefix(const struct set_view *view)
            info.position.tenure == view->tenure;
 }
 
+/* A stalled primary resumes as soon as it reaches its followers, which may have
+ * elected another. Only a commit shows that its writes are in the set's log. */
+static bool
+holds_keys(const struct delivery *keys, const struct set_view *view,
+           uint32_t slot)
+{
+    if (view->local != NULL && rset_held_tenure(view->local->log) != 0)
+        return !delivery_is_clean(keys, slot);
+    return !delivery_has_arrived(keys, slot, ordered_tenure(view)) &&
+           !is_prefix(view);
+}
+
 static bool
 holds_slot(const struct sets *sets, const struct set_view *view, uint32_t slot)
 {
     const struct sloppy *sloppy = &sets->sloppy;
-    uint64_t tenure = ordered_tenure(view);
 
-    return !delivery_has_arrived(&sloppy->hints, slot, tenure) ||
+    return !delivery_has_arrived(&sloppy->hints, slot, ordered_tenure(view)) ||
            (!sets->held_writes.is_recovered &&
-            !delivery_has_arrived(&sloppy->keys, slot, tenure) &&
-            !is_prefix(view));
+            holds_keys(&sloppy->keys, view, slot));
 }
 
 static void

@@ -164,6 +164,80 @@ CASE(ring_outages, a_replaced_primary_that_resumes_still_announces_its_writes)
     }
 }
 
+static void
+cut_pair(struct sim *sim, uint32_t one, uint32_t other, bool is_cut)
+{
+    sim_cut(sim, one, other, is_cut);
+    sim_cut(sim, other, one, is_cut);
+}
+
+/* The old primary and a stand-in take a write, while the other owners elect a
+ * new one. The fifth node then changes to their side. Return that node. */
+static uint32_t
+leave_holders(const struct scene *scene)
+{
+    struct sim *sim = scene->sim;
+    uint32_t owners = 1U << scene->follower | 1U << scene->lone, reader;
+    const struct sets *first = sim_sets(sim, scene->others[0]);
+
+    sim_partition(sim, owners, ((1U << NODES) - 1) & ~owners);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, scene->primary, "SET k new", "+OK\r\n");
+    reader = scene->others[first->sloppy.hints.unclean_count > 0];
+    cut_pair(sim, reader, scene->follower, false);
+    cut_pair(sim, reader, scene->lone, false);
+    await_quorum(scene, reader);
+    cut_pair(sim, reader, scene->primary, true);
+    return reader;
+}
+
+static void
+reads_new_value_as_links_heal(struct sim *sim, uint32_t reader)
+{
+    sim_say(sim, reader, 0, "GET k\r\n");
+    (void)sim_run_for(sim, AT_ONCE_MS);
+    sim_heal(sim);
+    hears(sim, reader, 1, "$3\r\nnew\r\n");
+    is_equal(sim, NODES);
+    sim_free(sim);
+}
+
+/* The old primary reaches an owner again, and resumes before it hears of its
+ * successor. The stand-in delivers to it. */
+CASE(ring_outages, a_hint_is_awaited_although_a_deposed_primary_has_it)
+{
+    struct scene scene = scene_of(&SLOPPY, 834);
+    struct sim *sim = scene.sim;
+    uint32_t reader = leave_holders(&scene);
+    const struct sets *old = sim_sets(sim, scene.primary);
+    uint32_t slot = store_key(old->config.store, 0, BYTES_LIT("k")).slot;
+
+    sim_slow(sim, scene.primary, scene.lone, 50);
+    cut_pair(sim, scene.primary, scene.lone, false);
+    await_quorum(&scene, scene.primary);
+    cr_assert(sets_slot_view(old, slot)->primary == old->self,
+              "it has heard of its successor too soon");
+    cut_pair(sim, scene.primary, scene.lone, true);
+    (void)sim_run_for(sim, AT_ONCE_MS);
+    reads_new_value_as_links_heal(sim, reader);
+}
+
+/* The link that returns makes the primary change, 2 s after the reader has
+ * found one. The old primary has yet to deliver. */
+CASE(ring_outages, a_late_handover_does_not_end_the_wait_for_a_holder)
+{
+    struct scene scene = scene_of(&SLOPPY, 832);
+    struct sim *sim = scene.sim;
+    uint32_t reader = leave_holders(&scene);
+
+    sim_slow(sim, scene.primary, scene.lone, 50);
+    sim_slow(sim, scene.lone, scene.primary, 50);
+    cut_pair(sim, scene.primary, scene.lone, false);
+    await_quorum(&scene, scene.primary);
+    await_quorum(&scene, reader);
+    reads_new_value_as_links_heal(sim, reader);
+}
+
 CASE(ring_outages, marks_end_although_a_member_stays_down)
 {
     struct scene scene = scene_of(&SLOPPY, 831);

@@ -8,6 +8,13 @@
 /* An item of an announcement is `u64 set | HELD_BIT, u64 tenure or 0`. Release
  * 1.0 takes it for an unknown set, and skips it. */
 #define HELD_BIT (UINT64_C(1) << 61)
+/* Also set if the primary of that tenure has all the writes. It may have been
+ * deposed without knowing it, so they are announced until they have committed.
+ */
+#define ARRIVED_BIT (UINT64_C(1) << 60)
+
+/* How far a holder's writes to a slot have come. */
+enum progress { COMMITTED, ARRIVED, HELD };
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
 enum { UNMARKED, DELIVERED, MARKED, ASKED };
@@ -23,8 +30,9 @@ struct announced_holder {
     struct announced_holder *next;
     uint16_t node; /* RING_NOBODY stands for the unheard peers */
     bool has_questions;
-    struct buf sets;  /* the ids of those that are marked */
-    uint8_t states[]; /* by slot */
+    int64_t returned_ms; /* the end of the last outage that it is awaited for */
+    struct buf sets;     /* the ids of those that are marked */
+    uint8_t states[];    /* by slot */
 };
 
 /* ---- The holder ---- */
@@ -61,14 +69,19 @@ holds_keys(const struct delivery *keys, const struct set_view *view,
            !is_prefix(view);
 }
 
-static bool
-holds_slot(const struct sets *sets, const struct set_view *view, uint32_t slot)
+static enum progress
+progress_of(const struct sets *sets, const struct set_view *view, uint32_t slot)
 {
-    const struct sloppy *sloppy = &sets->sloppy;
+    const struct delivery *hints = &sets->sloppy.hints;
+    const struct delivery *keys = &sets->sloppy.keys;
+    bool has_keys =
+        !sets->held_writes.is_recovered && !delivery_is_clean(keys, slot);
 
-    return !delivery_has_arrived(&sloppy->hints, slot, ordered_tenure(view)) ||
-           (!sets->held_writes.is_recovered &&
-            holds_keys(&sloppy->keys, view, slot));
+    if (!has_keys && delivery_is_clean(hints, slot)) return COMMITTED;
+    if (!delivery_has_arrived(hints, slot, ordered_tenure(view)) ||
+        (has_keys && holds_keys(keys, view, slot)))
+        return HELD;
+    return ARRIVED;
 }
 
 static void
@@ -76,22 +89,23 @@ list_held_sets(const struct sets *sets, struct buf *items)
 {
     const struct generation *present = &sets->present;
     const struct ring_sets *table = present->table;
-    bool *is_held = mem_must_zero(table->count * sizeof(*is_held));
+    enum progress *worst = mem_must_zero(table->count * sizeof(*worst));
 
     for (uint32_t slot = 0; slot < table->slot_count; slot++) {
         uint32_t index = table->of_slot[slot];
+        enum progress progress;
 
-        is_held[index] =
-            is_held[index] || holds_slot(sets, &present->views[index], slot);
+        if (worst[index] == HELD) continue;
+        progress = progress_of(sets, &present->views[index], slot);
+        if (progress != COMMITTED) worst[index] = progress;
     }
     for (uint32_t i = 0; i < table->count; i++) {
-        const struct set_view *view = &present->views[i];
-
-        if (!is_held[i]) continue;
-        wire_put_u64(items, table->sets[i].id | HELD_BIT);
-        wire_put_u64(items, ordered_tenure(view));
+        if (worst[i] == COMMITTED) continue;
+        wire_put_u64(items, table->sets[i].id | HELD_BIT |
+                                (worst[i] == ARRIVED ? ARRIVED_BIT : 0));
+        wire_put_u64(items, ordered_tenure(&present->views[i]));
     }
-    mem_free(is_held);
+    mem_free(worst);
 }
 
 void
@@ -227,7 +241,7 @@ has_just_returned(const struct sets *sets, const struct set_view *view,
 }
 
 /* Even a short outage counts: this node may have noticed it after the holder.
- * The handovers that follow one neither end the wait nor begin another. */
+ * The handovers that follow one begin no new wait. */
 static bool
 may_find_primary(const struct sets *sets, const struct set_view *view)
 {
@@ -240,22 +254,54 @@ may_find_primary(const struct sets *sets, const struct set_view *view)
            outage->ended_ms > since_ms && outage->earlier_ms >= ACTING_AFTER_MS;
 }
 
+/* A late handover replaces the record of the outage, but the wait goes on. */
+static bool
+is_still_awaited(const struct sets *sets, const struct announced_holder *holder,
+                 const struct set_view *view, uint64_t id)
+{
+    const uint64_t *all;
+
+    if (holder == NULL ||
+        holder->returned_ms <= sets->time.now_ms - FINDING_MS ||
+        !(set_view_has_quorum(view) || view->outage.is_waiting))
+        return false;
+    all = (const void *)holder->sets.data;
+    for (size_t i = 0; i < holder->sets.used / sizeof(*all); i++) {
+        if (all[i] == id) return true;
+    }
+    return false;
+}
+
 static void
 follow_holder(struct sets *sets, uint16_t node, struct bytes items,
               struct buf *ids)
 {
     struct wire_reader reader = wire_reader(items);
+    struct announced_holder *holder = *find_holder(sets, node);
+    int64_t returned_ms = 0;
 
     ids->used = 0;
     while (!wire_is_done(&reader)) {
-        uint64_t id = wire_u64(&reader) ^ HELD_BIT, tenure = wire_u64(&reader);
+        uint64_t item = wire_u64(&reader), tenure = wire_u64(&reader);
+        uint64_t id = (item ^ HELD_BIT) & ~ARRIVED_BIT;
         const struct set_view *view = generation_view(&sets->present, id);
 
-        if (view != NULL && ((tenure != 0 && set_view_has_quorum(view)) ||
-                             may_find_primary(sets, view)))
-            buf_must_add(ids, &id, sizeof(id));
+        if (view == NULL || ((item & ARRIVED_BIT) && tenure == view->tenure))
+            continue;
+        if (may_find_primary(sets, view)) {
+            if (view->outage.earlier_ms >= ACTING_AFTER_MS &&
+                view->outage.ended_ms > returned_ms)
+                returned_ms = view->outage.ended_ms;
+        } else if ((tenure == 0 || !set_view_has_quorum(view)) &&
+                   !is_still_awaited(sets, holder, view, id)) {
+            continue;
+        }
+        buf_must_add(ids, &id, sizeof(id));
     }
     mark_sets(sets, node, ids);
+    holder = *find_holder(sets, node);
+    if (holder != NULL && returned_ms > holder->returned_ms)
+        holder->returned_ms = returned_ms;
 }
 
 /* A link that has survived brings no new announcement, so the wait is short. */

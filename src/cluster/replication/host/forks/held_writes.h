@@ -7,6 +7,9 @@
  * lacks its writes. Every node marks their slots, as own_writes.h does for its
  * own writes, and has a slot delivered before a command uses it (urgent.h).
  *
+ * Writes that have reached a primary stay announced, with its tenure, until
+ * they commit. A node that knows another tenure marks their slots too.
+ *
  * A node marks a set only once it has found a primary with a quorum. If the
  * holder finds none, it is on another side of a partition, and is awaited only
  * just after this node's own outage. For a moment, this node then also waits

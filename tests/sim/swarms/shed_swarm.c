@@ -68,6 +68,7 @@ struct key {
     enum key_role role;
     const struct script *script;
     uint32_t next; /* of script->later */
+    bool is_gone;  /* from a full cache, before the redelivery */
 };
 
 struct world {
@@ -273,6 +274,19 @@ restart(struct world *world, uint32_t node)
     (void)sim_run_for(world->sim, 20 * 1000);
 }
 
+/* The squeeze can leave too little for the heap to grow. A cache then evicts,
+ * and a redelivery must not bring those keys back. */
+static void
+note_evictions(struct world *world)
+{
+    for (struct key *key = world->keys; key < world->keys + KEYS; key++) {
+        key->is_gone =
+            key->role == REDELIVERED &&
+            strcmp(call(world, world->client, key->name, key->script->read),
+                   NIL) == 0;
+    }
+}
+
 static void
 run_outage(struct world *world)
 {
@@ -296,6 +310,7 @@ run_outage(struct world *world)
     }
     if (world->has_log && roll(world, 2))
         restart(world, pick_node(world, world->minority));
+    if (world->is_cache && !world->has_room) note_evictions(world);
     sim_heal(world->sim);
 }
 
@@ -309,9 +324,9 @@ check_keys(struct world *world)
     for (const struct key *key = world->keys; key < world->keys + KEYS; key++) {
         const struct script *script = key->script;
         const char *reply = call(world, world->client, key->name, script->read);
+        const char *late = key->is_gone ? NIL : script->late;
 
-        if (strcmp(reply, key->role == UNTOUCHED ? ONE : script->late) == 0)
-            continue;
+        if (strcmp(reply, key->role == UNTOUCHED ? ONE : late) == 0) continue;
         if (key->role == REDELIVERED) {
             verdict_add(&world->verdict, "a redelivery changed %s to %s",
                         key->name, reply);

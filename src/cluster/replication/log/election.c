@@ -236,6 +236,19 @@ can_take_over(const struct rset *set, const struct set_owner *owner)
            !position_less(status->position, set_status_claim(set->own));
 }
 
+/* A handover before the commit would leave the last writes in doubt, and
+ * disconnect the subscribers of their events. An unfit primary may be what
+ * delays that commit. */
+static bool
+awaits_commit(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    return own->role == SET_PRIMARY && own->leader == SET_PRIMARY &&
+           !set->is_avoided && !set->is_stalled &&
+           own->commit >= set->first_index && own->commit < own->position.index;
+}
+
 /* Return an owner that should replace us and has all that we have, or
  * RSET_NO_OWNER. */
 static uint32_t
@@ -244,7 +257,8 @@ successor(const struct rset *set)
     const struct set_owner *preferred = preferred_owner(set);
 
     if (!set->own->is_stopping)
-        return preferred != NULL && can_take_over(set, preferred)
+        return preferred != NULL && can_take_over(set, preferred) &&
+                       !awaits_commit(set)
                    ? (uint32_t)(preferred - set->owners)
                    : RSET_NO_OWNER;
     for (uint32_t i = 0; i < set->options.owners; i++) {

@@ -80,9 +80,8 @@ elect(struct rset *set)
     if (UNLIKELY(set->feed.distant != 0)) set_feed_choose(set);
 }
 
-/* The rules depend only on the state, not on the event that changed it. */
 static void
-advance(struct rset *set)
+apply_rules(struct rset *set)
 {
     set_follow_recover(set);
     elect(set);
@@ -101,6 +100,19 @@ advance(struct rset *set)
     (set->leases.is_active ? commit_with_leases : set_commit_advance)(set);
     if (UNLIKELY(set->feed.distant != 0)) set_feed_allow(set);
     report_change(set);
+}
+
+/* The rules depend only on the state, not on the event that changed it. A
+ * handover may have been waiting for the commit that they have just made. */
+static void
+advance(struct rset *set)
+{
+    uint64_t commit = set->own->commit;
+
+    apply_rules(set);
+    if (set->own->role == SET_PRIMARY && set->own->commit > commit &&
+        set->own->commit == set->own->position.index && !rset_is_steady(set))
+        apply_rules(set);
 }
 
 struct rset *

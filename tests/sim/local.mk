@@ -185,7 +185,7 @@ tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
 check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short \
-	tests/sim/threads_short tests/sim/every-wait
+	tests/sim/threads_short tests/sim/every-wait tests/sim/known-seeds
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 

@@ -71,7 +71,15 @@ def check_order_in_short_freeze(ring, home):
             far.resume()
         if state() != before:
             return False
-        assert [numbers(each) for each in listeners] == [sent] * 3
+        for node, listener in zip(ring, listeners):
+            if node is not far:
+                assert numbers(listener) == sent
+                continue
+            # At a lagging node, a PUBLISH can pass a script's message.
+            data = [receive(listener)["data"] for _ in range(len(sent) + 1)]
+            data.remove("end")
+            assert sorted(map(int, data), key=lambda number: number % 2) == (
+                sent[::2] + sent[1::2])
     return True
 
 

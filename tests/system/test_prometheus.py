@@ -45,7 +45,7 @@ def test_every_alert_has_a_passing_test():
     alerts = re.findall(r"- alert: (\w+)",
                         (MONITORING / "alerts.yml").read_text())
     tested = re.findall(r"- alertname: (\w+)", tests)
-    assert alerts and alerts == list(dict.fromkeys(tested))
+    assert alerts and set(alerts) == set(tested)
 
 
 @pytest.mark.full

@@ -635,19 +635,19 @@ def test_full_disk(folder):
 def test_rewrite_without_room(folder):
     """Two segments take the disk: a third would leave none for writers."""
     cases.full_only()
-    if not mount(folder, 2000):  # for segments of the full size
+    if not mount(folder, 64):  # for segments of 4 MiB that do not grow
         cases.skip("cannot mount tmpfs")
     try:
         server = Server(folder)
-        subprocess.run(["mount", "-o", "remount,size=200m", folder], check=True)
+        subprocess.run(["mount", "-o", "remount,size=13m", folder], check=True)
         with server.client() as client:
-            check(fill(client, 82_000, b"v" * 950) is None, "there is room")
+            check(fill(client, 5000, b"v" * 950) is None, "there is room")
             client("BGREWRITEAOF")
             check(wait_until(lambda: persistence(
                 client, "aof_rewrite_scheduled") == 0), "it is decided")
             status = persistence(client, "aof_last_bgrewrite_status", str)
             check(status == "err", "no room to rewrite", status)
-            check(fill(client, 10_000) is None, "writes go on")
+            check(fill(client, 600) is None, "writes go on")
         server.kill()
     finally:
         subprocess.run(["umount", "-l", folder], check=True)
@@ -660,7 +660,7 @@ def full_disk(folder):
     server = Server(folder, "--appendfsync", "always",
                     "--client-query-buffer-limit", "1gb")
     with server.client() as client:
-        reply = client("SET", "large", b"x" * 150_000_000)
+        reply = client("SET", "large", b"x" * 170_000_000)
         check(reply == FULL, "a value that there is no room for", reply)
         check(client("EXISTS", "large") == 0, "it is not there")
         count = 0

@@ -28,6 +28,7 @@ enum {
     COPY_UNDER_LOCK = 4096, /* larger frames are copied outside */
     COPIES_MAX = 64,        /* of these at once, one per worker */
     PAGE = 4096,
+    FIRST_BYTES = 4 * 1024 * 1024, /* of a segment, until they grow */
     TOUCH_BYTES = 2 * 1024 * 1024, /* of the memory ahead are made ready */
     LATE_SHARE = 4,    /* writers wait when less than this part of a segment is
                         * left and the next is not there yet */
@@ -100,6 +101,14 @@ struct closed {
     uint64_t used, size;
 };
 
+/* The state of growth.c. */
+struct growth {
+    uint32_t full_bytes;    /* log_config's segment_bytes */
+    uint32_t planned_bytes; /* of the segment being made, if they grow; or 0 */
+    uint64_t position;      /* at measured_ms */
+    int64_t measured_ms, retry_ms;
+};
+
 struct log {
     struct lock lock;
     struct segment *current; /* NULL: none yet, or closed */
@@ -112,7 +121,7 @@ struct log {
     struct closed closed;
     uint64_t next_id;
     struct rng rng;
-    uint32_t segment_bytes;
+    uint32_t segment_bytes; /* of a new segment at present */
     uint64_t wanted;  /* bytes of a frame that found no segment large enough */
     bool lacks_large; /* has_lost is set for a missed frame without space */
     _Atomic int large_error; /* why there is none, until large_ms; or 0 */
@@ -137,6 +146,7 @@ struct log {
     uint64_t remove_below, remove_when; /* synced up to there */
     uint64_t link_next, link_below;     /* a snapshot's; 0: none */
 
+    struct growth growth;
     struct cleaning clean;
     struct order order;
     struct lap { /* of compaction through the whole log */
@@ -237,6 +247,20 @@ log_is_unsynced(const struct segment *segment)
 }
 /* Record that a frame of these slots is not in the log. */
 void log_miss(struct log *log, const uint16_t *slots, uint32_t count);
+
+/* growth.c */
+void log_growth_init(struct log *log, const struct log_config *config);
+/* A segment of `bytes` is left from an earlier run. */
+void log_growth_adopt(struct log *log, uint64_t bytes);
+/* A segment of `bytes` is to be made. Return the size to make instead. */
+uint64_t log_growth_plan(struct log *log, uint64_t bytes, int64_t now_ms);
+/* It was made, or refused. Return true if it was an attempt to grow. */
+bool log_growth_end(struct log *log, int error, int64_t now_ms);
+static inline bool
+log_is_full_sized(const struct log *log)
+{
+    return log->segment_bytes == log->growth.full_bytes;
+}
 
 /* order.c; these do nothing unless the log is ordered. */
 /* Write the mark that is due. Return false if it still is. */

@@ -31,7 +31,7 @@ log_new(const struct log_config *config)
     ASSERT(config->segment_bytes > 2 * PAGE);
     memset(log, 0, sizeof(*log));
     log->next_id = config->next_id;
-    log->segment_bytes = config->segment_bytes;
+    log_growth_init(log, config);
     log->writer = copy_to_memory;
     atomic_init(&log->failed_at, LOG_NO_FAILURE);
     log->stats.damage = config->damage;
@@ -122,6 +122,7 @@ log_adopt(struct log *log, uint64_t id, uint64_t bytes, bool has_end)
     segment->state = OLD;
     segment->has_end = has_end;
     log->stats.base_bytes += bytes;
+    log_growth_adopt(log, bytes);
     log_count_closed(log);
 }
 

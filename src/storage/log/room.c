@@ -244,7 +244,7 @@ log_file_system_bytes(const struct log *log)
 uint64_t
 log_segment_size(const struct log *log)
 {
-    return log->segment_bytes;
+    return log->growth.full_bytes;
 }
 
 void

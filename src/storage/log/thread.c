@@ -318,7 +318,7 @@ next_make(struct log *log, int64_t now_ms, struct log_task *task)
     if (log_spare(log) == NULL && log->current != NULL) note_pace(log, now_ms);
     task->kind = LOG_TASK_MAKE;
     task->id = log->next_id;
-    task->bytes = bytes;
+    task->bytes = log_growth_plan(log, bytes, now_ms);
     return true;
 }
 
@@ -544,19 +544,24 @@ made(struct log *log, const struct log_task *task, int error, int64_t now_ms)
     struct segment *segment;
 
     if (error != 0) {
-        could_not_make(log, task, error, now_ms);
+        if (!log_growth_end(log, error, now_ms))
+            could_not_make(log, task, error, now_ms);
         return;
     }
     log->has_failed_make = log->is_tight = false;
     log->freed -= min_u64(log->freed, task->bytes);
     log->disk_free = task->to;
     if (task->bytes > log->segment_bytes) let_go_of_spares(log);
+    (void)log_growth_end(log, 0, now_ms);
     clear_error(log);
     log->next_id++;
     segment = log_add_segment(log, task->id);
     segment->memory = task->memory;
     segment->size = task->bytes;
     segment->state = SPARE;
+    /* Touched pages are dirty, and a quiet log would write them for nothing. */
+    if (log->segment_bytes == FIRST_BYTES && !log_is_full_sized(log))
+        segment->touched = TOUCH_BYTES;
     if (log->wanted + LOG_HEAD_BYTES + LOG_FRAME_BYTES <= segment->size)
         log->wanted = 0;
     if (log->current == NULL) (void)log_switch(log, 0);

@@ -470,6 +470,103 @@ CASE(log, segments_that_are_used_up_quickly_are_made_in_advance)
     drop_world(&world);
 }
 
+/* ---- the size of segments ---- */
+
+enum { FULL_BYTES = 4 * FIRST_BYTES };
+
+static void
+open_growing(struct world *world)
+{
+    log_free(world->log);
+    world->log = disk_log(world->disk, FULL_BYTES, LOG_SYNC_EVERYSEC);
+    (void)work(world);
+}
+
+static struct world
+make_growing_world(void)
+{
+    struct world world = {.disk = disk_new(1), .now_ms = 5000};
+
+    open_growing(&world);
+    return world;
+}
+
+static void
+write_mebibytes(struct world *world, uint32_t count, int64_t each_ms)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        world->now_ms += each_ms;
+        (void)say(world, 1, MIB);
+        (void)work(world);
+    }
+}
+
+static uint64_t
+disk_bytes(const struct world *world)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < world->disk->count; i++)
+        bytes += world->disk->files[i].bytes;
+    return bytes;
+}
+
+CASE(log, an_empty_log_is_small_and_dirties_no_page_also_after_a_restart)
+{
+    struct world world = make_growing_world();
+
+    cr_expect(disk_bytes(&world) == 3 * FIRST_BYTES);
+    (void)say(&world, 1, 10);
+    log_close(world.log);
+    (void)work(&world);
+    open_growing(&world);
+    cr_expect(disk_bytes(&world) <= 3 * FIRST_BYTES + 2 * PAGE);
+    cr_expect(world.disk->done[LOG_TASK_TOUCH] == 0);
+    drop_world(&world);
+}
+
+CASE(log, segments_grow_only_when_they_fill_quickly)
+{
+    struct world world = make_growing_world();
+
+    write_mebibytes(&world, 4, 10 * 1000);
+    cr_expect(log_spare(world.log)->size == FIRST_BYTES);
+    write_mebibytes(&world, 3, 1);
+    cr_expect(log_spare(world.log)->size == FULL_BYTES);
+    cr_expect(not(log_has_missed(world.log)));
+    cr_expect(disk_says(world.disk, "1 1 1 1 1 1 1 "));
+    drop_world(&world);
+}
+
+CASE(log, segments_grow_for_a_large_frame_and_stay_as_large_as_an_old_one)
+{
+    struct world world = make_growing_world();
+
+    cr_expect(log_room_for(world.log, 5 * MIB) == LOG_ROOM_SOON);
+    (void)work(&world);
+    (void)say(&world, 1, 5 * MIB);
+    (void)say(&world, 2, 5 * MIB);
+    cr_expect(not(log_has_missed(world.log)));
+    log_close(world.log);
+    (void)work(&world);
+    open_growing(&world);
+    cr_expect(log_spare(world.log)->size == FULL_BYTES);
+    drop_world(&world);
+}
+
+/* A quota is not in the free space that the disk reports. */
+CASE(log, a_disk_that_refuses_larger_segments_goes_on_with_small_ones)
+{
+    struct world world = make_growing_world();
+
+    world.disk->room_bytes = 5 * FIRST_BYTES;
+    write_mebibytes(&world, 7, 1);
+    cr_expect(log_spare(world.log)->size == FIRST_BYTES);
+    cr_expect(log_error(world.log) == 0 && log_may_grow(world.log));
+    cr_expect(not(log_refuses_large(world.log)));
+    drop_world(&world);
+}
+
 /* ---- rewriting ---- */
 
 /* What is there already is synced first. */

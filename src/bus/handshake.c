@@ -11,6 +11,10 @@
  * that a proof cannot be sent back to its maker, the offered versions so that
  * nobody between the two can talk them down to an older one.
  *
+ * Without a ring secret, a stranger could listen at a seed's address, pass the
+ * handshake on to a member, and then use the open link. So proofs for a
+ * stranger also cover the connection's addresses.
+ *
  * Two ends with one id are let through, if they are two processes: which of
  * them is to go is for those to say who know the ring (member/).
  *
@@ -27,8 +31,8 @@
 #include <stdio.h>
 
 /* Handshake versions. A node with link_keys or secrets offers the one with more
- * keys. */
-enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS = 5 };
+ * keys, and a node with link_keys also the one with addresses. */
+enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS, VERSION_ENDS };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
 _Static_assert((int)KEY_COUNT == SECRETS_COUNT,
                "secrets take the keys' places");
@@ -50,15 +54,14 @@ static const struct node_id nobody;
 static uint8_t
 highest_version(const struct link *link)
 {
-    return link->ring->keys != NULL || link->ring->secrets != NULL
-               ? VERSION_MORE_KEYS
-               : VERSION_LOWEST;
+    if (link->ring->keys != NULL) return VERSION_ENDS;
+    return link->ring->secrets != NULL ? VERSION_MORE_KEYS : VERSION_LOWEST;
 }
 
 static uint32_t
 key_count(uint8_t version)
 {
-    return version == VERSION_MORE_KEYS ? KEY_COUNT : 1;
+    return version >= VERSION_MORE_KEYS ? KEY_COUNT : 1;
 }
 
 /* ---- refusing ---- */
@@ -137,6 +140,10 @@ proof_key(const struct link *link, enum key key, char buffer[LINK_SECRET_MAX])
     struct link_keys *keys = link->ring->keys;
     size_t size;
 
+    /* The seed stands in for the keys that do not admit a stranger. */
+    if (keys != NULL && link->party.is_stranger &&
+        !(key == KEY_PASSWORD && link->party.may_use_password))
+        key = KEY_SEED;
     if (key == KEY_SECRET || keys == NULL)
         return secrets_key(link->ring, key, buffer);
     size = key == KEY_SEED ? sizeof(keys->seed) : sizeof(keys->password);
@@ -169,6 +176,8 @@ make_proof(const struct link *link, enum role role, enum key key,
     put_nonce(&text, is_caller ? link->peer_nonce : link->own_nonce);
     put_life(&text, is_caller ? &ring->life : &link->peer_life);
     put_life(&text, is_caller ? &link->peer_life : &ring->life);
+    if (link->version >= VERSION_ENDS)
+        wire_put_raw(&text, bytes_of(link->party.ends, LINK_ENDS_BYTES));
     is_made = proof_make(proof_key(link, key, buffer), buf_bytes(&text), proof);
     buf_deinit(&text);
     return is_made;

@@ -31,6 +31,7 @@ enum {
     LINK_NONCE_BYTES = 32,
     LINK_SECRET_MAX = 1024,
     LINK_SEED_BYTES = 32,
+    LINK_ENDS_BYTES = 36,
     LINK_RING_NAME_MAX = 64,
     LINK_REPLICAS_MAX = 1000,
     LINK_REASON_MAX = 200,
@@ -51,6 +52,17 @@ struct link_keys {
     struct lock lock;
     uint8_t seed[LINK_SEED_BYTES]; /* the ring's hash seed, for members */
     char password[64]; /* hash of the requirepass in force, for new nodes */
+};
+
+/* Who has the other end of a link that uses link_keys. A stranger is any
+ * process that is not known to run under this node's account. It must prove the
+ * seed or an adequate password, because the other keys may be empty or revoked.
+ * The loop and the node fill this in before the handshake gets input. */
+struct link_party {
+    bool is_checked, is_stranger;
+    bool has_other_account;        /* it is a stranger on this machine */
+    bool may_use_password;         /* a client could do anything with it */
+    uint8_t ends[LINK_ENDS_BYTES]; /* of a stranger's connection, or zeros */
 };
 
 /* What both sides of a ring agree on. Borrowed, outlives the links. */
@@ -108,6 +120,7 @@ struct link {
     int64_t peer_started_ms;    /* likewise; by our monotonic clock */
     uint8_t own_nonce[LINK_NONCE_BYTES], peer_nonce[LINK_NONCE_BYTES];
     uint64_t peer_secret; /* its last secrets_fingerprint(), or 0 */
+    struct link_party party;
 
     uint8_t versions[2]; /* lowest and highest that HELLO offered */
     bool is_challenged;  /* caller: PROOF is written */

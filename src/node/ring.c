@@ -56,6 +56,21 @@ ring_log(struct ring *ring, const char *line)
     effects->log(effects->self, line);
 }
 
+static const char *
+refusal_advice(const struct link *link)
+{
+    if (link->refusal != LINK_REFUSED_SECRET || !link->ring->lacks_secret)
+        return "";
+    if (link->party.has_other_account)
+        return "; it runs under another account, so run both nodes under one, "
+               "or give them the same ring-secret";
+    if (link->party.is_stranger)
+        return "; this node has no ring secret and cannot tell the other's "
+               "account, so both nodes need the same ring-secret";
+    return "; this node has no ring secret, so both nodes need the same "
+           "requirepass, or the same ring-secret";
+}
+
 void
 ring_log_refusal(struct ring *ring, const struct bus_link *link)
 {
@@ -70,11 +85,6 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
     const char *text = link_refusal_text(link->link.refusal);
     /* most reasons begin with that, or are nothing else */
     bool has_text = strncmp(link->link.reason, text, strlen(text)) == 0;
-    const char *hint =
-        link->link.refusal == LINK_REFUSED_SECRET && ring->link.lacks_secret
-            ? "; this node has no ring secret, so both nodes need the same "
-              "requirepass, or the same ring-secret"
-            : "";
     char line[BUS_ADDRESS_MAX + LINK_REASON_MAX + 256];
     bool is_known = false;
     uint32_t i;
@@ -95,7 +105,7 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
                                                     : "a connection from",
                    link->address, has_text ? "" : text,
                    has_text || link->link.reason[0] == '\0' ? "" : ": ",
-                   link->link.reason, hint);
+                   link->link.reason, refusal_advice(&link->link));
     ring_log(ring, line);
 }
 

@@ -32,7 +32,8 @@ cause_of(const struct bus_link *link, bool has_worked)
     switch (link->link.refusal) {
     case LINK_REFUSED_NONE: break;
     case LINK_REFUSED_SELF: return DIAL_FINE;
-    case LINK_REFUSED_SECRET: return DIAL_SECRET;
+    case LINK_REFUSED_SECRET:
+        return link->link.party.has_other_account ? DIAL_ACCOUNT : DIAL_SECRET;
     case LINK_REFUSED_RING: return DIAL_RING_NAME;
     case LINK_REFUSED_ID: return DIAL_OTHER_NODE;
     case LINK_REFUSED_FORMAT: return DIAL_NOT_BUS;

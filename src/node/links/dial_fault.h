@@ -16,6 +16,7 @@ enum dial_cause {
     DIAL_SILENT,  /* although it has answered before */
     DIAL_NOT_BUS, /* silence, or another protocol */
     DIAL_SECRET,
+    DIAL_ACCOUNT, /* no secret, and another account's process */
     DIAL_RING_NAME,
     DIAL_OTHER_NODE,
     DIAL_REFUSED, /* for the reason in `detail` */

@@ -190,6 +190,10 @@ static const struct {
                      "Give all nodes the same ring-secret or ring-secret-file, "
                      "or without those the same requirepass.",
                      false, true},
+    [DIAL_ACCOUNT] = {"it runs under another account",
+                      "Run all nodes under one account, or give them the same "
+                      "ring-secret or ring-secret-file.",
+                      false, true},
     [DIAL_RING_NAME] = {"it has another ring-name",
                         "Correct ring-name or ring-seeds.", true, true},
     [DIAL_OTHER_NODE] = {"another node answers there",
@@ -204,7 +208,8 @@ static const struct {
 static bool
 is_lasting(const struct mistakes *all, const struct dial_fault *fault)
 {
-    return fault->cause == DIAL_SECRET || fault->cause == DIAL_RING_NAME ||
+    return fault->cause == DIAL_SECRET || fault->cause == DIAL_ACCOUNT ||
+           fault->cause == DIAL_RING_NAME ||
            (fault->cause != DIAL_FINE &&
             all->worker->env->now_ms - fault->since_ms >= PATIENCE_MS);
 }

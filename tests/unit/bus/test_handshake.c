@@ -506,6 +506,56 @@ CASE(handshake, without_a_ring_secret_any_one_key_is_enough)
     }
 }
 
+/* Both sides have the secret of their start in common. */
+static bool
+opens_between(struct link_keys keys[2], const struct link_party parties[2])
+{
+    struct pair pair;
+    bool opens;
+
+    pair_init(&pair);
+    pair.caller_ring.keys = &keys[0];
+    pair.answerer_ring.keys = &keys[1];
+    pair.caller.party = parties[0];
+    pair.answerer.party = parties[1];
+    link_start(&pair.caller, 0, PAIR_WALL_MS);
+    pair_carry(&pair);
+    opens = pair.caller.state == LINK_OPEN;
+    cr_expect(opens == (pair.answerer.state == LINK_OPEN));
+    pair_deinit(&pair);
+    return opens;
+}
+
+CASE(handshake, a_stranger_needs_the_seed_or_an_adequate_password)
+{
+    for (uint32_t row = 0; row < 16; row++) {
+        bool same_seed = row & 1, same_password = row & 2;
+        bool is_adequate = row & 4, is_answerer = row & 8;
+        struct link_keys keys[2] = {{.seed = {1}, .password = "a"},
+                                    {.seed = {same_seed ? 1 : 2},
+                                     .password = {same_password ? 'a' : 'b'}}};
+        struct link_party parties[2] = {0};
+
+        /* The other side takes any key, as release 1.0 does. */
+        parties[is_answerer].is_stranger = true;
+        parties[is_answerer].may_use_password = is_adequate;
+        cr_expect(opens_between(keys, parties) ==
+                      (same_seed || (same_password && is_adequate)),
+                  "%u", row);
+    }
+}
+
+CASE(handshake, a_stranger_cannot_pass_on_the_proofs_of_members)
+{
+    struct link_keys keys[2] = {{.seed = {1}}, {.seed = {1}}};
+    struct link_party parties[2] = {{.is_stranger = true, .ends = {1}},
+                                    {.is_stranger = true, .ends = {1}}};
+
+    cr_expect(opens_between(keys, parties));
+    parties[1].ends[LINK_ENDS_BYTES - 1] = 1;
+    cr_expect(not(opens_between(keys, parties)));
+}
+
 /* Each letter is a secret: that of the start, and then those of reloads. */
 static void
 give_secrets(struct link_ring *ring, struct secrets *secrets,

@@ -3,10 +3,12 @@
 #include "base/err.h"
 #include "support/case.h"
 #include "support/listen.h"
+#include "system/os/net/socket_owner.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,6 +91,54 @@ CASE(socket, hosts_of_bind_are_understood)
     expect_host("*", "*:0", AF_INET);
     expect_host("::1", "[::1]:0", AF_INET6);
     expect_host("::*", "::*:0", AF_INET6);
+}
+
+static void
+expect_owner(int fd, enum socket_owner owner)
+{
+    cr_expect(eq(int, (int)socket_owner(fd), (int)owner));
+    cr_expect(eq(int, (int)socket_owner_from_proc(fd), (int)owner));
+}
+
+static void
+expect_owners(const char *host, int family, const char *dialled)
+{
+    uint8_t ends[2][2 * SOCKET_END_BYTES];
+    struct socket_listener listener;
+    union socket_end end;
+    socklen_t size = sizeof(end);
+    char why[256];
+    int caller, answerer;
+
+    cr_assert(socket_listen_tcp(&listener, host, 0, 16, why) == ERR_OK);
+    cr_assert(getsockname(listener.fd, &end.any, &size) == 0);
+    end = end_of(family, dialled, ntohs(end.v4.sin_port));
+    caller = socket_connect(&end, NULL, 0);
+    cr_assert(poll(&(struct pollfd){listener.fd, POLLIN, 0}, 1, -1) == 1);
+    expect_owner(caller, SOCKET_OWNER_UNKNOWN); /* not accepted yet */
+    answerer = socket_accept(listener.fd, &end);
+    expect_owner(caller, SOCKET_OWNER_SELF);
+    expect_owner(answerer, SOCKET_OWNER_SELF);
+    cr_assert(socket_owner_ends(caller, true, ends[0]));
+    cr_assert(socket_owner_ends(answerer, false, ends[1]));
+    cr_expect(memcmp(ends[0], ends[1], sizeof(ends[0])) == 0);
+    /* Only root can give a socket away. */
+    if (fchown(answerer, geteuid() + 1, (gid_t)-1) == 0)
+        expect_owner(caller, SOCKET_OWNER_OTHER);
+    (void)close(caller);
+    expect_owner(answerer, SOCKET_OWNER_UNKNOWN);
+    (void)close(answerer);
+    (void)close(listener.fd);
+}
+
+CASE(socket, the_owner_of_a_local_peer_is_known)
+{
+    union socket_end v6 = end_of(AF_INET6, "::1", 0);
+
+    expect_owners("127.0.0.1", AF_INET, "127.0.0.1");
+    if (!socket_can_bind(&v6)) return; /* a system without IPv6 */
+    expect_owners("::1", AF_INET6, "::1");
+    expect_owners("127.0.0.1", AF_INET6, "::ffff:127.0.0.1");
 }
 
 CASE(socket, a_bad_host_is_told)

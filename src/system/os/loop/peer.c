@@ -27,6 +27,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/links/dial_fault.h"
+#include "system/os/net/socket_owner.h"
 
 #include <errno.h>
 #include <string.h>
@@ -419,6 +420,23 @@ finish_frame(const struct peer *peer, char *input)
 }
 
 static void
+check_party(const struct peer *peer)
+{
+    struct link *link = peer->link;
+    enum socket_owner owner = socket_owner(peer->source.fd);
+
+    _Static_assert(LINK_ENDS_BYTES == 2 * SOCKET_END_BYTES, "two ends");
+    link->party.is_checked = true;
+    link->party.is_stranger = owner != SOCKET_OWNER_SELF;
+    link->party.has_other_account = owner == SOCKET_OWNER_OTHER;
+    /* The connection has ended, but its input may still hold a refusal. Zeros
+     * would give proofs that a member accepts from its own account. */
+    if (link->party.is_stranger &&
+        !socket_owner_ends(peer->source.fd, link->is_caller, link->party.ends))
+        memset(link->party.ends, 0xff, LINK_ENDS_BYTES);
+}
+
+static void
 receive(struct loop *loop, struct peer *peer)
 {
     enum tls_status status = TLS_OK;
@@ -451,6 +469,9 @@ receive(struct loop *loop, struct peer *peer)
     }
     peer->link->accepts_tls =
         peer->tls == NULL && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO;
+    if (UNLIKELY(!peer->link->party.is_checked) &&
+        peer->link->ring->keys != NULL)
+        check_party(peer);
     worker_bus_input(loop->worker, peer->link, input);
     if (status == TLS_FAILED) report_tls(loop, peer, tls_error(peer->tls));
     if (status != TLS_OK) {

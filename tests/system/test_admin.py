@@ -142,7 +142,7 @@ def test_ring_reports_follow_a_crash(make_ring):
 
 
 def test_certificate_expiry(make_node, authority):
-    admin = AdminPort(authority.secure(make_node()))
+    admin = AdminPort(authority.secure(make_node("--tls-auth-clients", "no")))
     admin.node.start()
     end = run("openssl", "x509", "-noout", "-enddate", "-in",
               authority.node.cert).stdout.strip().split("=")[1]
@@ -153,15 +153,17 @@ def test_certificate_expiry(make_node, authority):
 
 @pytest.mark.sanitize
 def test_every_listed_path_answers_without_a_ring(start_admin):
-    admin = start_admin("--port", 0, "--unixsocket", "socket", wait=False)
+    admin = start_admin("--port", 0, "--unixsocket", "socket",
+                        "--requirepass", PASSWORD, wait=False)
+    login = basic("default", PASSWORD)
     wait_for(lambda: admin.status("/readyz") == 200)
-    paths = admin.api("")["paths"]
+    paths = admin.api("", login)["paths"]
     assert len(paths) >= 10
     for path in paths:
         name = path.split("/")[-1]
-        body = admin.api(f"{name}?name=")
+        body = admin.api(f"{name}?name=", login)
         assert (body["schema"], body["ok"]) == (f"kula.{name}/1", True)
-    assert admin.metrics()["kula_ring_members"] == 1
+    assert "\nkula_ring_members 1\n" in admin.request("/metrics", login).body
     admin.node.stop()
 
 
@@ -232,12 +234,18 @@ def test_acl_rules_hold(start_admin, tmp_path):
     assert admin.status("/metrics", user) == 401
 
 
-def test_loopback_hides_only_users_data(start_admin):
-    admin = start_admin("--requirepass", PASSWORD)
-    for path in ("/", "/metrics", "/api/v1/overview"):
+def data_paths(admin, login=None):
+    return ["/metrics", *(path + "?name=a" * path.endswith("key")
+                          for path in admin.api("", login)["paths"])]
+
+
+def test_loopback_needs_a_login_if_clients_do(start_admin):
+    admin, login = start_admin(), basic("default", PASSWORD)
+    paths = ["/api/v1/", *data_paths(admin)]
+    admin.node.call("CONFIG", "SET", "requirepass", PASSWORD)
+    for path in ("/", "/healthz", "/readyz"):
         assert admin.status(path) == 200
-    for path in ("/api/v1/slowlog", "/api/v1/key?name=a", "/api/v1/hotkeys",
-                 "/api/v1/prefixmemory"):
+    for path in paths:
         response = admin.request(path)
         assert response.status == 401
         assert response.getheader("WWW-Authenticate").startswith("Basic ")
@@ -250,13 +258,41 @@ def test_loopback_hides_only_users_data(start_admin):
     admin.node.client(password=PASSWORD).execute_command(
         "ACL SETUSER nobody on >pw")
     # Its refusals are no replies to clients.
-    before = admin.api("info")["info"]
+    before = admin.api("info", login)["info"]
     assert admin.status("/api/v1/slowlog") == 401
     assert admin.status("/metrics", basic("nobody", "pw")) == 403
-    after = admin.api("info")["info"]
+    after = admin.api("info", login)["info"]
     assert after["errorstats"] == before["errorstats"]
     assert after["stats"]["total_error_replies"] == \
         before["stats"]["total_error_replies"]
+
+
+@pytest.mark.parametrize("rule", ["off", "-@all", ">own"])
+def test_loopback_has_the_rights_of_the_default_user(start_admin, rule):
+    admin = start_admin("--user", "app", "on", ">pw", "~*", "+@all")
+    admin.node.call("ACL", "SETUSER", "default", rule)
+    for path in data_paths(admin, basic("app", "pw")):
+        assert admin.status(path) == 401, path
+        assert admin.status(path, basic("app", "pw")) == 200, path
+
+
+@pytest.mark.parametrize("guard", ["certificate", "unixsocket", "rename"])
+def test_a_password_stands_in_for_other_guards(make_node, authority, guard):
+    node = make_node("--user", "app", "on", ">pw", "~*", "+@all", *{
+        "unixsocket": ["--port", 0, "--unixsocket", "socket"],
+        "rename": ["--rename-command", "INFO", "hidden"]}.get(guard, []))
+    admin = AdminPort(
+        authority.secure(node) if guard == "certificate" else node)
+    node.start(wait=False)
+    wait_for(lambda: admin.status("/readyz") == 200)
+    for path in "/metrics", "/api/v1/info", "/api/v1/history":
+        assert admin.status(path) == 401
+        refusal = admin.request(path, basic("default", "any"))
+        assert refusal.status == 403 and "set requirepass" in refusal.body
+        assert admin.status(path, basic("app", "pw")) == 200
+    if guard == "certificate":
+        node.call("CONFIG", "SET", "tls-auth-clients", "optional")
+        assert admin.status("/metrics") == 200
 
 
 @pytest.mark.sanitize

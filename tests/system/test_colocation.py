@@ -66,7 +66,7 @@ def test_rules_are_added_learned_and_deleted(make_ring):
     wait_for(lambda: "mail:" in events(), "the event")
     client.config_set("requirepass", "pw")
     wait_for(lambda: admin.status("/api/v1/colocation") == 401, "a password")
-    assert "learned the rule" in events() and "mail:" not in events()
+    assert admin.status("/api/v1/events") == 401
     assert "mail:" in events(basic("default", "pw"))
 
 

@@ -304,7 +304,8 @@ def test_hints_appear_and_are_handed_off(make_ring, traffic, page):
 def test_node_view_and_another_nodes_finding(make_ring, authority, page,
                                              tmp_path):
     ring = make_ring(2, "--maxmemory", "1gb", "--appendonly", "yes",
-                     "--admin-tls", "yes", "--slowlog-log-slower-than", 0)
+                     "--admin-tls", "yes", "--slowlog-log-slower-than", 0,
+                     "--tls-auth-clients", "no")
     for index, node in enumerate(ring):
         authority.secure(node).options += [
             "--node-name", f"cache-{index}", "--sentinel-port", free_port()]
@@ -393,7 +394,8 @@ def test_names_stay_text(make_node, page):
 @pytest.mark.parametrize("scheme", ["http", "https"])
 def test_a_refresh_keeps_focus_selection_and_click(make_ring, authority, page,
                                                    scheme):
-    ring = make_ring(3, "--admin-tls", "yes" if scheme == "https" else "no")
+    ring = make_ring(3, "--admin-tls", "yes" if scheme == "https" else "no",
+                     "--tls-auth-clients", "no")
     for node in ring if scheme == "https" else ():
         authority.secure(node)
     admin = start_with_admin(ring)[0]
@@ -501,9 +503,13 @@ def test_a_single_server(make_node, page):
 
 
 def test_sign_in_on_loopback(make_node, page):
-    admin = AdminPort(make_node("--requirepass", "s\xe9cret",
-                                "--slowlog-log-slower-than", -1))
-    client = admin.node.start().client(password="s\xe9cret")
+    """The default user may see the ring, but no keys or commands."""
+    admin = AdminPort(make_node("--slowlog-log-slower-than", -1))
+    admin.node.start().call("ACL", "SETUSER", "owner", "on", ">s\xe9cret", "~*",
+                            "+@all")
+    client = admin.node.client(username="owner", password="s\xe9cret")
+    client.execute_command("ACL SETUSER default -slowlog -kula.hotkeys "
+                           "-kula.prefixmemory -kula.colocate")
     client.execute_command("ACL SETUSER blind on >pw +get")
     client.execute_command("ACL SETUSER viewer on >pw +@all -slowlog")
     errors = client.info()["total_error_replies"]
@@ -515,7 +521,7 @@ def test_sign_in_on_loopback(make_node, page):
 
     page.find("#slowlog button").click()
     assert page.find("#user").get_attribute("value") == "default"
-    page.sign_in("default", "wrong")
+    page.sign_in("owner", "wrong")
     page.wait_text("#sign-in-error", "^Wrong user name or password")
     page.check_layouts("sign-in")
     page.sign_in("blind", "pw")
@@ -530,13 +536,13 @@ def test_sign_in_on_loopback(make_node, page):
     client.execute_command("ACL SETUSER viewer -info")
     page.wait_text("#verdict", "No access")
     page.find("#offline button").click()
-    page.sign_in("default", "s\xe9cret")
+    page.sign_in("owner", "s\xe9cret")
     page.wait_text("#slowlog", "No slow commands")
     assert page.find("#node-identity").is_displayed()
     page.driver.refresh()
     page.wait_text("#slowlog", "No slow commands")
 
-    client.config_set("requirepass", "new")
+    client.execute_command("ACL SETUSER owner resetpass >new")
     page.wait_text("#sign-in-error", "no longer accepts the password")
     page.find("#sign-in-cancel").click()
     page.wait_text("#slowlog button", "^Sign in$")

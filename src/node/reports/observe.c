@@ -22,6 +22,18 @@ observation_deinit(struct observation *observation)
     buf_deinit(&observation->answers);
 }
 
+/* Return true if something other than a login keeps clients from the reports.
+ * HTTP has no equivalent of it, so a password takes its place. */
+static bool
+needs_password(const struct cmd_shared *shared,
+               const struct observation *observation)
+{
+    return observation->observer == OBSERVER_REMOTE ||
+           !login_has_public_port(shared) ||
+           observe_is_renamed(shared->settings,
+                              observation->reports | observation->ring_reports);
+}
+
 static enum observe_outcome
 log_in(struct worker *worker, struct client *client,
        const struct observation *observation)
@@ -29,12 +41,19 @@ log_in(struct worker *worker, struct client *client,
     const struct bytes args[] = {BYTES_LIT("auth"),
                                  buf_bytes(&observation->user),
                                  buf_bytes(&observation->password)};
+    struct cmd_shared *shared = worker_shared(worker);
     struct reply reply;
     bool is_ok;
 
-    if (observation->observer < OBSERVER_USER) return OBSERVE_DONE;
-    if (observation->observer == OBSERVER_REMOTE &&
-        login_accepts(worker_shared(worker), args[1], BYTES_LIT("")))
+    if (observation->observer == OBSERVER_TRUSTED) return OBSERVE_DONE;
+    if (atomic_load(&shared->users.is_awaited)) return OBSERVE_NO_USERS;
+    if (observation->observer == OBSERVER_ANONYMOUS)
+        return (client->flags & CLIENT_AUTHENTICATED) &&
+                       !needs_password(shared, observation)
+                   ? OBSERVE_DONE
+                   : OBSERVE_NO_LOGIN;
+    if (needs_password(shared, observation) &&
+        login_accepts(shared, args[1], BYTES_LIT("")))
         return OBSERVE_NO_PASSWORD;
     reply_init(&reply);
     is_ok = own_call_run(worker, client, args, ARRAY_LEN(args), &reply);

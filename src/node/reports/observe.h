@@ -51,7 +51,9 @@ enum observer {
 enum observe_outcome {
     OBSERVE_DONE,
     OBSERVE_WRONG_PASSWORD,
-    OBSERVE_NO_PASSWORD, /* see OBSERVER_REMOTE */
+    OBSERVE_NO_LOGIN,    /* an anonymous observer has to log in */
+    OBSERVE_NO_PASSWORD, /* the observer needs a user with a password */
+    OBSERVE_NO_USERS,    /* the node awaits its ring's users */
     OBSERVE_FORBIDDEN,   /* the observer may not run one of the commands */
 };
 
@@ -84,6 +86,8 @@ void observe_answer(struct worker *worker, struct bytes question,
 
 struct client;
 
+/* Return true if rename-command hides one of the reports from clients. */
+bool observe_is_renamed(const struct settings *settings, uint32_t wanted);
 bool observe_run_reports(struct worker *worker, struct client *client,
                          uint32_t wanted, struct bytes key, struct buf *out);
 

@@ -4,6 +4,7 @@
 #include "node/services/service/api.h"
 #include "redis/command/refusal.h"
 
+#include "config/renames.h"
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
 #include "node/services/service/own_call.h"
@@ -42,6 +43,20 @@ static const struct report {
     {REPORT_MEMBERS, "members", {"kula.nodes"}, false},
     {REPORT_COLOCATION, "colocation", {"kula.colocate", "list"}, false},
 };
+
+bool
+observe_is_renamed(const struct settings *settings, uint32_t wanted)
+{
+    const struct renames *renames = renames_of(settings);
+
+    for (size_t i = 0; renames != NULL && i < ARRAY_LEN(reports); i++) {
+        struct bytes name = bytes_str(reports[i].words[0]);
+
+        if ((wanted & reports[i].bit) && !renames_resolve(renames, &name))
+            return true;
+    }
+    return false;
+}
 
 static bool
 run_report(struct worker *worker, struct client *client,

@@ -22,6 +22,10 @@
 
 enum { PAUSE_FACTOR = 9, PAUSE_MAX_US = 100000, POLL_US = 100000 };
 
+static const char login_text[] =
+    "NOAUTH send the name and password of a user as Basic authorization, or "
+    "requirepass as a Bearer token";
+
 struct job {
     struct observation observation; /* first: see on_observed */
     struct evhttp_request *request; /* NULL once answered */
@@ -90,16 +94,20 @@ answer(const struct requests *all, struct job *job)
         break;
     case OBSERVE_NO_PASSWORD:
         refuse(job, STATUS_FORBIDDEN,
-               "access beyond loopback needs a user with a password; set "
-               "requirepass");
+               "this port needs a user with a password; set requirepass, or "
+               "add a user with ACL SETUSER");
+        break;
+    case OBSERVE_NO_LOGIN: refuse(job, STATUS_UNAUTHORIZED, login_text); break;
+    case OBSERVE_NO_USERS:
+        refuse(job, STATUS_UNAVAILABLE,
+               "the node does not have the ring's users yet; try again");
         break;
     case OBSERVE_FORBIDDEN:
         buf_must_add(&observation->replies, "", 1);
-        refuse(job,
-               strncmp(observation->replies.data, "NOAUTH", 6) == 0
-                   ? STATUS_UNAUTHORIZED
-                   : STATUS_FORBIDDEN,
-               observation->replies.data);
+        if (observation->observer == OBSERVER_ANONYMOUS)
+            refuse(job, STATUS_UNAUTHORIZED, login_text);
+        else
+            refuse(job, STATUS_FORBIDDEN, observation->replies.data);
         break;
     }
 }
@@ -206,19 +214,16 @@ identify(struct job *job, const struct socket_listener *listener)
         !access_host_is_local(host, listener->host)) {
         refuse(job, STATUS_FORBIDDEN,
                "the Host header must be localhost or a loopback address");
-    } else if (job->route->access == ROUTE_PUBLIC) {
+    } else if (job->route->is_public) {
         observation->observer = OBSERVER_TRUSTED;
     } else if (credentials != NULL &&
                access_credentials(credentials, &observation->user,
                                   &observation->password)) {
         observation->observer = is_local ? OBSERVER_USER : OBSERVER_REMOTE;
     } else if (credentials != NULL || !is_local) {
-        refuse(job, STATUS_UNAUTHORIZED,
-               "send the credentials of AUTH as Basic or Bearer authorization");
+        refuse(job, STATUS_UNAUTHORIZED, login_text);
     } else {
-        observation->observer = job->route->access == ROUTE_PRIVATE
-                                    ? OBSERVER_ANONYMOUS
-                                    : OBSERVER_TRUSTED;
+        observation->observer = OBSERVER_ANONYMOUS;
     }
 }
 
@@ -253,8 +258,7 @@ start_job(struct requests *all, struct evhttp_request *request,
         /* It was refused. */
     } else if (!routes_prepare(job->route, request, observation)) {
         refuse(job, STATUS_BAD_REQUEST, "the query must be ?name=KEY");
-    } else if (observation->observer == OBSERVER_TRUSTED &&
-               (observation->reports | observation->ring_reports) == 0) {
+    } else if (job->route->is_public) {
         answer(all, job);
     } else if (all->count == REQUESTS_MAX) {
         refuse(job, STATUS_UNAVAILABLE, "too many requests");

@@ -128,29 +128,29 @@ static const struct route routes[] = {
     {"/metrics", send_metrics,
      REPORT_INFO | REPORT_STATUS | REPORT_HINTS | REPORT_REPAIR | REPORT_JOBS |
          REPORT_LATENCY | REPORT_SLOWLOG_LENGTH,
-     0, ROUTE_OPEN},
-    {API, send_index, 0, 0, ROUTE_OPEN},
-    {API "status", send_reports, REPORT_STATUS, 0, ROUTE_OPEN},
-    {API "info", send_reports, REPORT_INFO, 0, ROUTE_OPEN},
-    {API "ring", send_reports, REPORT_MAP, 0, ROUTE_OPEN},
-    {API "topology", send_reports, REPORT_TOPOLOGY, 0, ROUTE_OPEN},
-    {API "events", send_reports, REPORT_EVENTS, 0, ROUTE_OPEN},
-    {API "scale", send_reports, REPORT_SCALE, 0, ROUTE_OPEN},
-    {API "hints", send_reports, 0, REPORT_HINTS, ROUTE_OPEN},
-    {API "repair", send_reports, 0, REPORT_REPAIR, ROUTE_OPEN},
-    {API "jobs", send_reports, 0, REPORT_JOBS, ROUTE_OPEN},
+     0, false},
+    {API, send_index, 0, 0, false},
+    {API "status", send_reports, REPORT_STATUS, 0, false},
+    {API "info", send_reports, REPORT_INFO, 0, false},
+    {API "ring", send_reports, REPORT_MAP, 0, false},
+    {API "topology", send_reports, REPORT_TOPOLOGY, 0, false},
+    {API "events", send_reports, REPORT_EVENTS, 0, false},
+    {API "scale", send_reports, REPORT_SCALE, 0, false},
+    {API "hints", send_reports, 0, REPORT_HINTS, false},
+    {API "repair", send_reports, 0, REPORT_REPAIR, false},
+    {API "jobs", send_reports, 0, REPORT_JOBS, false},
     {API "overview", send_reports,
      REPORT_STATUS | REPORT_TOPOLOGY | REPORT_EVENTS | REPORT_SCALE,
      REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY | REPORT_STATUS |
          REPORT_CENSUS,
-     ROUTE_OPEN},
-    {API "history", send_history, REPORT_BRIEF_INFO, 0, ROUTE_OPEN},
-    {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},
-    {API "hotkeys", send_reports, 0, REPORT_HOT_KEYS, ROUTE_PRIVATE},
-    {API "prefixmemory", send_reports, 0, REPORT_PREFIX_MEMORY, ROUTE_PRIVATE},
-    {API "colocation", send_reports, REPORT_COLOCATION, 0, ROUTE_PRIVATE},
-    {API "key", send_reports, REPORT_PLACEMENT, REPORT_COPY, ROUTE_PRIVATE},
-    {NULL, send_file, 0, 0, ROUTE_OPEN},
+     false},
+    {API "history", send_history, REPORT_BRIEF_INFO, 0, false},
+    {API "slowlog", send_reports, 0, REPORT_SLOWLOG, false},
+    {API "hotkeys", send_reports, 0, REPORT_HOT_KEYS, false},
+    {API "prefixmemory", send_reports, 0, REPORT_PREFIX_MEMORY, false},
+    {API "colocation", send_reports, REPORT_COLOCATION, 0, false},
+    {API "key", send_reports, REPORT_PLACEMENT, REPORT_COPY, false},
+    {NULL, send_file, 0, 0, false},
 };
 
 static void
@@ -173,7 +173,7 @@ send_index(struct evhttp_request *request, const struct route *route,
 const struct route *
 routes_find(struct evhttp_request *request)
 {
-    static const struct route file = {NULL, send_file, 0, 0, ROUTE_PUBLIC};
+    static const struct route file = {NULL, send_file, 0, 0, true};
     const char *path = routes_path(request);
     const struct route *route = routes;
 

@@ -9,20 +9,13 @@
 #include "system/admin/recorder.h"
 #include "system/admin/response.h"
 
-/* Which requests need credentials. */
-enum route_access {
-    ROUTE_PUBLIC,  /* none: the console's files, with its sign-in form */
-    ROUTE_OPEN,    /* those to a listener beyond loopback */
-    ROUTE_PRIVATE, /* shows users' data: also on loopback, if a client would */
-};
-
 struct route {
     const char *path;
     void (*send)(struct evhttp_request *request, const struct route *route,
                  const struct observation *observation,
                  const struct recorder *recorder);
     uint32_t reports, ring_reports;
-    enum route_access access;
+    bool is_public; /* the console's files, with its sign-in form */
 };
 
 /* An unknown path has a route too, which sends 404. */

@@ -98,23 +98,6 @@ put_word(struct reply *reply, const char *name, struct bytes text)
     return bytes_of(text.data + size, text.size - size);
 }
 
-/* A prefix is part of users' key names. The admin port shows events without a
- * login, so there they end before it. */
-static struct bytes
-without_key_names(const struct cmd_call *call, struct bytes text)
-{
-    static const struct bytes action = {" colocate ", 10};
-    const char *space = memchr(text.data, ' ', text.size);
-    const char *quote = memchr(text.data, '"', text.size);
-
-    if (!(call->client->flags & CLIENT_PROXY) || !cmd_needs_auth(call) ||
-        space == NULL || quote == NULL ||
-        quote - space < (ptrdiff_t)action.size ||
-        memcmp(space, action.data, action.size) != 0)
-        return text;
-    return bytes_of(text.data, (size_t)(quote - 1 - text.data));
-}
-
 /* Write the transitions from `at` up to a time. Return the index of the next.
  */
 static uint32_t
@@ -163,7 +146,7 @@ control_events(struct cmd_call *call)
         put_field(reply, "id",
                   bytes_of(name.data + prefix.size, name.size - prefix.size));
         control_put_int(reply, "time_ms", pair->version);
-        rest = put_word(reply, "source", without_key_names(call, pair->value));
+        rest = put_word(reply, "source", pair->value);
         rest = put_word(reply, "action", rest);
         put_field(reply, "text", rest);
         count++;

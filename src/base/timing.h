@@ -47,6 +47,9 @@ enum {
     FEEDER_SHUN_TICKS = 100,   /* until that feeder is tried again */
     SEAL_WAIT_MS = 500, /* for a late seal, which saves a copy's repair */
 
+    /* A lone command's quorum error waits so long for further commands. */
+    DISCONNECT_GRACE_MS = 100,
+
     /* Read leases. */
     RSET_LEASE_MAX_MS = 250, /* a restarted grantor assumes this length */
     LEASE_TICK_MS = 25,      /* between looks for grants that have ended */

@@ -123,11 +123,13 @@ depends_on_view(int count, const char **words)
 }
 
 /* A server that lacks KULA.VIEW has the node's view anyway. */
-static bool
-choose_node_view(struct peer *peer)
+bool
+peer_choose_node_view(struct peer *peer)
 {
-    redisReply *reply = call(peer, 2, (const char *[]){"KULA.VIEW", "NODE"});
+    redisReply *reply;
 
+    if (peer->has_view) return true;
+    reply = call(peer, 2, (const char *[]){"KULA.VIEW", "NODE"});
     if (reply == NULL && strstr(peer->error, "ERR unknown command") == NULL)
         return false;
     freeReplyObject(reply);
@@ -140,8 +142,7 @@ choose_node_view(struct peer *peer)
 redisReply *
 peer_call(struct peer *peer, int count, const char **words)
 {
-    if (!peer->has_view && depends_on_view(count, words) &&
-        !choose_node_view(peer))
+    if (depends_on_view(count, words) && !peer_choose_node_view(peer))
         return NULL;
     return call(peer, count, words);
 }

@@ -39,6 +39,9 @@ bool peer_is_forwarded(struct peer *peer);
 /* The reply, which the caller frees (freeReplyObject). NULL: an error, or an
  * error reply; code and error say which. */
 redisReply *peer_call(struct peer *peer, int count, const char **words);
+/* Make server commands cover only this node, and have quorum errors sent in
+ * place of a close. Does nothing at the server of a verb's URL. */
+bool peer_choose_node_view(struct peer *peer);
 
 /* Run one command on the node that the command line names. Reports a failure
  * and returns the exit code; an error reply counts as CTL_REFUSED. The caller

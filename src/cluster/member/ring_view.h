@@ -58,6 +58,10 @@ struct ring_view {
     _Atomic bool is_minority;
     _Atomic bool holds_clients; /* and only that rule stops their commands */
     _Atomic bool awaits_others; /* sloppy-after-ms has yet to pass */
+    /* For coord/queue/disconnect.h. Unlike is_unavailable, the first one covers
+     * every prefix, and is not set while a node only waits for its peers. */
+    _Atomic bool serves_no_key;
+    _Atomic int64_t close_log_due_ms;
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 if read-quorum is set above 1 */

@@ -240,7 +240,8 @@ pipeline_dial(const struct pipeline *pipeline, uint32_t attempt,
         gather_contact(&contact, &pipeline->members.nodes[index - 1]);
     (void)pthread_mutex_unlock(&members_mutex);
     contact.db = 0;
-    if (peer_open_first(peer, &contact)) return true;
+    if (peer_open_first(peer, &contact) && peer_choose_node_view(peer))
+        return true;
     peer_close(peer);
     return false;
 }

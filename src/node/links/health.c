@@ -142,10 +142,23 @@ serves_some(const struct worker *worker, const struct ring_map *map,
 }
 
 static bool
+serves_some_prefix(const struct worker *worker)
+{
+    const struct prefixes *prefixes =
+        atomic_load(&worker->node->shared.prefixes);
+    const struct ring_map *map = ring_view_map(worker->node->ring->view);
+
+    if (prefixes == NULL || map == NULL) return false;
+    for (uint32_t i = 0; i < prefixes->count; i++) {
+        if (serves_some(worker, map, &prefixes->rules[i])) return true;
+    }
+    return false;
+}
+
+static bool
 is_available(const struct worker *worker)
 {
     const struct cmd_shared *shared = &worker->node->shared;
-    const struct prefixes *prefixes = atomic_load(&shared->prefixes);
     const struct cmd_router *router = worker->env->router;
     const struct ring *ring = worker->node->ring;
     const struct ring_map *map = ring_view_map(ring->view);
@@ -160,11 +173,7 @@ is_available(const struct worker *worker)
     if (serves_some(worker, map, NULL)) return true;
     /* One lenient prefix must not keep all clients from the majority, unless
      * the operator has chosen service on a small side. */
-    if (prefixes == NULL || ring->view->sloppy_quorum == 0) return false;
-    for (uint32_t i = 0; i < prefixes->count; i++) {
-        if (serves_some(worker, map, &prefixes->rules[i])) return true;
-    }
-    return false;
+    return ring->view->sloppy_quorum != 0 && serves_some_prefix(worker);
 }
 
 /* Any member can be a primary, and each has its own DNS cache. So a quorum is
@@ -208,8 +217,11 @@ publish_availability(const struct worker *worker)
     struct cmd_shared *shared = &worker->node->shared;
     bool is_loading = atomic_load(&shared->is_loading);
     bool awaits = !is_loading && awaits_calls(worker);
+    bool serves = is_available(worker);
 
-    atomic_store(&shared->is_unavailable, awaits || !is_available(worker));
+    atomic_store(&shared->is_unavailable, awaits || !serves);
+    atomic_store(&worker->node->ring->view->serves_no_key,
+                 !serves && !serves_some_prefix(worker));
     atomic_store(&worker->node->ring->awaits_calls,
                  awaits || (is_loading && worker->bus->peer_count > 0));
 }

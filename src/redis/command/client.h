@@ -148,11 +148,12 @@ struct client {
     uint32_t watched_count;
     bool has_failed_watch; /* so its EXEC cannot succeed */
     bool has_weak_read;    /* without a quorum, after WATCH: EXEC is refused */
-    struct client_queue *ops; /* the router's; NULL: nothing is under way */
-    uint32_t op_count;        /* the commands in it */
-    bool may_send_more;       /* none of them counts against admission */
-    size_t op_bytes;          /* of their arguments and replies */
-    size_t op_largest;        /* reply lately */
+    struct client_queue *ops;  /* the router's; NULL: nothing is under way */
+    uint32_t op_count;         /* the commands in it */
+    bool may_send_more;        /* none of them counts against admission */
+    size_t op_bytes;           /* of their arguments and replies */
+    size_t op_largest;         /* reply lately */
+    uint64_t net_in_when_idle; /* when its last queue ended */
     struct client_wrote wrote;
     struct lateness late;
     struct late_keys late_keys;

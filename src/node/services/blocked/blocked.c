@@ -22,7 +22,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
-#include "config/choices.h"
+#include "coord/queue/disconnect.h"
 #include "node/services/blocked/renewals.h"
 #include "node/services/blocked/state.h"
 #include "node/services/blocked/stream_replies.h"
@@ -221,9 +221,8 @@ finish(struct blocked *blocked, struct reply *reply, size_t start)
     session->wants_more = session->is_stalled;
     /* Queue workers reconnect after a lost connection, but exit on an error. */
     if (reply_is_quorum_error(buf_rest(&reply->out, start)) &&
-        (session->client.dismissal != DISMISS_NONE ||
-         settings_int(env->shared->settings, SETTING_QUORUM_ERROR_DISCONNECT) !=
-             DISCONNECT_NONE)) {
+        disconnect_ends_blocking(worker_coord(blocked->worker),
+                                 &session->client, text)) {
         reply->out.used = start;
         session->client.flags |= CLIENT_CLOSE;
         session->is_closing = true;

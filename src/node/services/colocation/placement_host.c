@@ -276,7 +276,7 @@ run_transfer(struct worker *worker)
         !router->collect(router->self, &host->client, &host->reply.out,
                          SIZE_MAX))
         return false;
-    if (host->reply.out.used > 0 || (host->client.flags & CLIENT_CLOSE))
+    if (host->reply.out.used > 0)
         key_transfer_reply(host->transfer, buf_bytes(&host->reply.out));
     host->reply.out.used = 0;
     host->client.flags = CLIENT_AUTHENTICATED;

@@ -117,7 +117,8 @@ def can_have_spaces():
 class Ring(servers.Ring):
     """way: "" loopback, "relay" loopback with a relay, "spaces"."""
 
-    defaults = ()
+    # The checks tell a refused write from an uncertain one by its error.
+    defaults = ("--quorum-error-disconnect", "blocking")
 
     def __init__(self, count, *options, way="", name="test-ring"):
         super().__init__(self._make_node, ["--ring-name", name, *options],

@@ -419,7 +419,7 @@ def small_cache(*options):
     with ring_of_three("--maxmemory-policy", "allkeys-lru", "--node-timeout-ms",
                        "60000", *options) as ring:
         for node in ring.nodes:
-            node.call("CONFIG", "SET", "maxmemory",
+            node.here("CONFIG", "SET", "maxmemory",
                       info(node, "used_memory_rss") + CACHE_BYTES)
         yield ring
         ring.check_copies(CACHED, "at the end")

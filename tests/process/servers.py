@@ -123,6 +123,12 @@ class Server:
         with self.client() as client:
             return client(*command)
 
+    def here(self, *command):
+        """As call(), but a server command covers only this node."""
+        with self.client() as client:
+            client("KULA.VIEW", "NODE")
+            return client(*command)
+
     def id(self):
         members = map(pairs, self.call("KULA.NODES"))
         return next(member[b"id"].decode() for member in members

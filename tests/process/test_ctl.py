@@ -609,9 +609,9 @@ def test_ring():
     # On a busy machine, a node's own stalls extend a wait to 30 timeouts.
     # Either may be the primary, which must refuse before the other gives up.
     for node in nodes[:2]:
-        check(node.client()("CONFIG", "SET", "quorum-timeout-ms", 1000) ==
-              "+OK", "a shorter timeout")
-    reply = nodes[0].client()("SET", "session:k", "v")
+        check(node.here("CONFIG", "SET", "quorum-timeout-ms", 1000) == "+OK",
+              "a shorter timeout")
+    reply = nodes[0].here("SET", "session:k", "v")
     check(reply.startswith("-NOQUORUM"), "but not where a prefix wants three",
           reply)
     nodes[2] = Node(nodes[2].port, [node.port for node in nodes], "--rack",

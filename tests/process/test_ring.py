@@ -466,7 +466,7 @@ def end_story(ring):
     for node in ring.nodes[1:]:
         node.pause()
     client.send("SET", "k", "w")
-    check(wait_until(lambda: b"cmd=set" in first.call("CLIENT", "LIST")),
+    check(wait_until(lambda: b"cmd=set" in first.here("CLIENT", "LIST")),
           "the SET is under way")
     first.process.send_signal(signal.SIGTERM)
     check(wait_until(lambda: "SIGTERM" in first.log()), "the signal is seen")

@@ -151,7 +151,7 @@ struct sim {
     int64_t until_ms;        /* of sim_run() */
     uint64_t trace, events;
     struct sim_turn turn; /* with a ring or a log alone */
-    bool is_running, is_noisy, sends_together;
+    bool is_running, is_noisy, sends_together, has_applications;
 };
 
 /* sim.c */

@@ -57,6 +57,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_counters.c \
 	tests/sim/stories/ring_stories_datacenters.c \
 	tests/sim/stories/ring_stories_defaults.c \
+	tests/sim/stories/ring_stories_disconnect.c \
 	tests/sim/stories/ring_stories_direct.c \
 	tests/sim/stories/ring_stories_evict.c \
 	tests/sim/stories/ring_stories_evict_forks.c \

@@ -307,8 +307,16 @@ open_session(struct sim *sim, struct sim_conn *conn)
     conn->session = worker_open(inside_turn(sim, conn->node, conn->worker),
                                 &info, &refusal);
     conn->is_waiting = false;
-    if (conn->session != NULL) conn->session->loop_data = conn;
-    return conn->session != NULL;
+    if (conn->session == NULL) return false;
+    conn->session->loop_data = conn;
+    if (!sim->has_applications) conn->session->client.view = VIEW_NODE;
+    return true;
+}
+
+void
+sim_connect_applications(struct sim *sim)
+{
+    sim->has_applications = true;
 }
 
 struct sim_conn *

@@ -135,6 +135,11 @@ uint64_t sim_event_count(const struct sim *sim); /* carried out so far */
 struct sim_conn *sim_connect(struct sim *sim, uint32_t node, uint32_t worker,
                              void *context, sim_on_executed *on_executed,
                              sim_on_bytes *on_bytes);
+/* A connection begins as kula-ctl's do, with KULA.VIEW NODE, because oracles
+ * must tell NOQUORUM from UNCERTAIN. From now on, new ones begin as those of
+ * applications do: with the ring's view, and closed in place of those errors.
+ */
+void sim_connect_applications(struct sim *sim);
 /* Until it is turned off, what clients send arrives whole and at once. So a
  * worker reads the input of all its clients in one turn. */
 void sim_send_together(struct sim *sim, bool is_on);

@@ -42,9 +42,21 @@ class Node(servers.Server):
             redis.Redis(self.host, self.port, **{**defaults, **options}))
         return self.clients[-1]
 
+    def tool(self, **options):
+        """Return a client as kula-ctl has one. Its server commands cover only
+        this node, and it gets quorum errors in place of a close."""
+        client = self.client(**options)
+        client.execute_command("KULA.VIEW", "NODE")
+        return client
+
     def call(self, *command):
         """Run one command on a new connection. Error replies raise."""
-        client = self.client()
+        return self._call_once(self.client(), command)
+
+    def here(self, *command):
+        return self._call_once(self.tool(), command)
+
+    def _call_once(self, client, command):
         try:
             return client.execute_command(*command)
         finally:

@@ -12,6 +12,7 @@ import threading
 from pathlib import Path
 
 import pytest
+import redis
 
 from harness import SERVER, TIMEOUT, TOP, lasting_ring, pairs, run, wait_for
 
@@ -130,8 +131,8 @@ def unfinished_jobs(client, total):
 @FULL
 @pytest.mark.parametrize("options, job_options", [
     pytest.param("", "", id="defaults"),
-    pytest.param("--appendonly yes", "--attempts 5", id="attempts"),
-    pytest.param("--quorum-error-disconnect all", "", id="disconnect")])
+    pytest.param("--quorum-error-disconnect blocking", "--attempts 5",
+                 id="attempts")])
 def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, options,
                                                    job_options):
     require("npm")
@@ -155,10 +156,47 @@ def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, options,
         result = json.loads(line)
         print(result)
     assert result["completed"] == 10000
-    assert result["failed"] == 0 or not options
+    assert result["failed"] == 0
     ring.wait_healthy()
     for node in ring:
         assert node.client(db=PINNED).zcard("bull:load:completed") == 10000
+
+
+@FULL
+def test_a_shared_connection_serves_the_keys_that_have_a_quorum(start_ring):
+    require("npm")
+    ring = start_ring(6, "--io-threads", 1)
+    keys = {key: set(pairs(ring[0].call("KULA.RING", "KEY", key))["owners"])
+            for key in map("key:{}".format, range(100))}
+    numbers = {member["id"]: member["number"]
+               for member in map(pairs, ring[0].call("KULA.NODES"))}
+    down = {numbers[node.id()] for node in ring[4:]}
+    lost = next(key for key in keys if down <= keys[key])
+    page, jobs = [key for key in keys if not down <= keys[key]][:2]
+    for node in ring[4:]:
+        node.kill()
+    with pytest.raises(redis.ConnectionError):
+        ring[0].call("HINCRBY", lost, "n", 1)
+    wait_for(lambda: all(ring[0].call("RPUSH", key, 1) for key in (page, jobs)))
+    with application(f"shared-connection.js {lost} {page} {jobs}", ring, 0):
+        pass
+    assert "instead of replying" in ring[0].log()
+
+
+@FULL
+def test_phpredis_does_not_take_an_outage_for_an_answer(start_ring):
+    require("php-redis")
+    ring = start_ring(3, "--io-threads", 1)
+    ring[0].call("SET", "revoked", 1)
+    for node in ring[1:]:
+        node.kill()
+    wait_for(lambda: ring[0].info()["role"] == "unavailable")
+    done = run("php", "-r", f"""
+        $redis = new Redis();
+        $redis->connect('{ring[0].host}', {ring[0].port});
+        try {{ var_export($redis->exists('revoked')); }}
+        catch (RedisException $error) {{ echo 'thrown'; }}""")
+    assert done.stdout == "thrown"
 
 
 STEADY = {"bullmq": ("steady-bullmq.js", "npm"),

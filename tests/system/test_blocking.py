@@ -178,7 +178,7 @@ def test_a_pop_without_a_quorum_closes_the_connection(start_ring):
         node.kill()
     with pytest.raises(redis.ConnectionError, match="closed by server"):
         ring[0].call("BRPOP", "jobs", 1)
-    ring[0].call("CONFIG", "SET", "quorum-error-disconnect", "none")
+    ring[0].here("CONFIG", "SET", "quorum-error-disconnect", "none")
     with pytest.raises(redis.ResponseError, match="NOQUORUM|UNCERTAIN"):
         ring[0].call("BRPOP", "jobs", 1)
 

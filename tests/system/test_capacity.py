@@ -52,7 +52,7 @@ def test_cancel_keeps_the_node_that_a_removal_relied_on(start_ring):
     client = node.client()
     for index in range(500):
         client.set(f"key{index}", os.urandom(10_000))
-    spare.call("CONFIG", "SET", "transfer-rate", 1000)
+    spare.here("CONFIG", "SET", "transfer-rate", 1000)
 
     def apply(*change):
         wait_for(lambda: node.call("KULA.TOPOLOGY", "APPLY", *change), change)

@@ -84,7 +84,7 @@ def test_an_empty_owner_is_filled_while_keys_change(start_ring):
 @pytest.mark.ci
 def test_both_sides_of_a_partition_keep_their_elements(start_ring):
     ring = start_ring(3, relay=True)
-    alone, other = ring[0].client(), ring[1].client()
+    alone, other = ring[0].tool(), ring[1].client()
     alone.execute_command("KULA.QUORUM", "R", 1, "W", 1)
     other.hset("hash", mapping={"old": 1, "gone": 1})
     other.rpush("list", "job")

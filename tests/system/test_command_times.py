@@ -30,7 +30,7 @@ def calls(tmp_path_factory):
     with lasting_ring(tmp_path_factory.mktemp("times"), 5,
                       "--colocation-learning", "no",
                       "--slowlog-log-slower-than", 0) as ring:
-        clients = [node.client() for node in ring.start()]
+        clients = [node.tool() for node in ring.start()]
         clients[0].mset(dict.fromkeys(NAMES, 1))
         for key in "set", "set2", "set3":
             clients[0].sadd(key, *MEMBERS)

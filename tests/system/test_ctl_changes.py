@@ -215,7 +215,7 @@ def test_replace_waits_until_a_failure_is_detected(start_ring, failure):
                           text=True, stderr=subprocess.PIPE) as replace:
         assert "waiting: node" in replace.stderr.readline()
         for node in first, ring[1], spare:
-            node.call("CONFIG", "SET", "node-timeout-ms", 3000)
+            node.here("CONFIG", "SET", "node-timeout-ms", 3000)
         errors = replace.stderr.read()
     assert replace.returncode == 0, errors
     ctl(first, "status", "--nodes", 3, WAIT)

@@ -227,7 +227,7 @@ def test_a_partition_converges_and_counters_add_up(sites):
         wait_for(lambda: side[0].info("ring")["ring_nodes_up"] == 3)
     least = [100] * KEYS  # acknowledged; `most` includes the uncertain
     most = least.copy()
-    clients = [node.client() for node in ring]
+    clients = [node.tool() for node in ring]
     served = set()
     end = time.monotonic() + 60
     while time.monotonic() < end:

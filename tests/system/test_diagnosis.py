@@ -75,7 +75,7 @@ def test_slowlog_merges_the_nodes_that_answer(start_ring):
     ring = start_ring(2, "--slowlog-log-slower-than", 0,
                       "--slowlog-max-len", 256)
     for node in ring:
-        node.call("SLOWLOG", "RESET")
+        node.here("SLOWLOG", "RESET")
         node.call("SET", "\x1b[2J", node.port)
     sets = [row for row in ask(ring[0], "slowlog", 256)["slowlog"]
             if row["command"][0] == "SET"]

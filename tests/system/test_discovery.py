@@ -144,10 +144,10 @@ def test_bind_source_addr(make_node):
                          f"127.0.0.1:{seed.getsockname()[1]}")
         node.start(wait=False)
         assert next_source() == "127.0.0.7"
-        wait_for(lambda: node.call("CONFIG", "SET", "bind-source-addr",
+        wait_for(lambda: node.here("CONFIG", "SET", "bind-source-addr",
                                    "127.0.0.8"))
         wait_for(lambda: next_source() == "127.0.0.8")
-        node.call("CONFIG", "SET", "bind-source-addr", "")
+        node.here("CONFIG", "SET", "bind-source-addr", "")
         wait_for(lambda: next_source() == "127.0.0.1")
 
 

@@ -63,12 +63,12 @@ def fill(client, sizes):
 def push_out(nodes):
     """Lower maxmemory until every key is on disk."""
     for node in nodes:
-        node.call("CONFIG", "SET", "maxmemory", "2mb")
+        node.here("CONFIG", "SET", "maxmemory", "2mb")
     for node in nodes:
         wait_for(lambda node=node: node.info()["disk_only_keys"]
-                 == node.info()["db0"]["keys"])
+                 == node.here("INFO", "keyspace")["db0"]["keys"])
     for node in nodes:
-        node.call("CONFIG", "SET", "maxmemory", "64mb")
+        node.here("CONFIG", "SET", "maxmemory", "64mb")
 
 
 def peak_bytes(node):

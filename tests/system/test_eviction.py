@@ -72,7 +72,7 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     limits = [resident_bytes(node) - node.info()["used_memory_dataset"] // 4
               for node in ring]
     for node, limit in zip(ring, limits):
-        node.call("CONFIG", "SET", "maxmemory", limit)
+        node.here("CONFIG", "SET", "maxmemory", limit)
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     for node, limit in zip(ring, limits):
@@ -86,7 +86,7 @@ def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
     """The small node is the primary of only some of the keys."""
     ring = start_ring(3)
     small, client = ring[2], ring[0].client()
-    small.call("CONFIG", "SET", "maxmemory", 1)
+    small.here("CONFIG", "SET", "maxmemory", 1)
     keys = [f"queue:{i}" for i in range(20)]
 
     def is_refused(*command):
@@ -101,7 +101,7 @@ def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
         wait_for(lambda: is_refused("RPUSH", key, "job"))
         wait_for(lambda: is_refused("EVAL", script, 1, key))
         assert not is_refused("LPOP", key)
-    small.call("CONFIG", "SET", "maxmemory", 0)
+    small.here("CONFIG", "SET", "maxmemory", 0)
     wait_for(lambda: all(client.rpush(key, "job") for key in keys))
 
 
@@ -111,7 +111,7 @@ def test_writes_are_accepted_as_soon_as_a_full_owner_may_evict(start_ring):
     small, client = ring[2], ring[0].client()
     for first in range(0, 6000, 100):
         client.mset({f"{{{first}}}{i}": noise(8000) for i in range(100)})
-    small.call("CONFIG", "SET", "maxmemory", "48mb")
+    small.here("CONFIG", "SET", "maxmemory", "48mb")
 
     def is_refused(node):
         try:

@@ -10,6 +10,7 @@ pytestmark = pytest.mark.full
 
 
 def install(client, identity):
+    client.execute_command("KULA.VIEW", "NODE")
     client.execute_command("CONFIG", "SET", "tls-cert-file", str(identity.cert),
                            "tls-key-file", str(identity.key))
 

@@ -118,7 +118,7 @@ def test_sentinel_clients_outlive_their_node(make_ring, start_program):
         victim = own_node()
         # Some clients stay where they are until their connection breaks.
         for node in set(ring) - {victim}:
-            node.call("CLIENT", "KILL", "TYPE", "normal")
+            node.here("CLIENT", "KILL", "TYPE", "normal")
         all_work(programs)
         began = time.time()
         begin(victim)

@@ -74,7 +74,7 @@ def test_role_follows_the_quorums(start_ring):
     node, other = start_ring(2)
     other.kill()
     wait_for(lambda: node.info()["role"] == "unavailable")
-    node.call("CONFIG", "SET", "write-quorum", 1)
+    node.here("CONFIG", "SET", "write-quorum", 1)
     wait_for(lambda: node.info()["role"] == "master")
     wait_for(lambda: node.call("SET", "key", "value"))
 

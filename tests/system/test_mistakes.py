@@ -229,7 +229,7 @@ def test_certificate_misses_a_node(make_ring, authority, has_sentinel):
     assert verdict(ring[0]) == ("DEGRADED", 0)
     assert "does not cover" not in ring[0].log()
     both = authority.issue("both", hosts="IP:127.0.0.1,IP:127.0.0.2")
-    ring[1].call("CONFIG", "SET", "tls-cert-file", str(both.cert),
+    ring[1].here("CONFIG", "SET", "tls-cert-file", str(both.cert),
                  "tls-key-file", str(both.key))
     wait_for(lambda: verdict(ring[0]) == ("HEALTHY", 0))
 

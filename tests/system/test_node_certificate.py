@@ -166,19 +166,19 @@ def test_rewrite_copies_nothing_from_the_ring_file(file, make_node, tmp_path):
     node, conf = file.log_in(make_node()), tmp_path / "kula.conf"
     own = (f"ring-file {file.path}\ntls-port {node.port}\ndir {node.dir}\n"
            'ring-seeds ""\n')
-    conf.write_text(own + "quorum-error-disconnect blocking\n")
+    conf.write_text(own + "auth-fallback-user backup\n")
     node.command_line = lambda: [SERVER, conf]
     node.start()
-    assert node.client().config_get("quorum-error-disconnect") == {
-        "quorum-error-disconnect": "blocking"}
+    assert node.client().config_get("auth-fallback-user") == {
+        "auth-fallback-user": "backup"}
 
     # These edits are in force, or await a restart.
-    file.edit("maxmemory-policy .*", "maxmemory-policy allkeys-lfu")
+    file.edit("# maxmemory .*", "maxmemory-policy allkeys-lfu")
     file.edit("admin-tls .*\n", "")
     file.edit("requirepass .*", "requirepass reloaded")
     reload(node)
     client = file.log_in(node).client()
-    client.config_set("quorum-error-disconnect", "all")
+    client.config_set("auth-fallback-user", "app")
     client.config_set("requirepass", "by-command")
     client.config_rewrite()
     assert conf.read_text() == own
@@ -244,7 +244,6 @@ def test_status_warns_of_users_and_seeds_that_left_the_file(
 def test_stale_dns_does_not_make_a_services_seed_outdated(file, make_ring):
     ring = make_ring(2)
     hosts = Hosts(ring[0], NAME)
-    file.edit("server-view .*", "server-view node")
     seeds = [f"{NAME}:{node.bus_port}" for node in ring]
     for index, node in enumerate(ring):
         file.equip(node).options += ["--ring-seeds", "", "--ring-seeds", *seeds,
@@ -258,7 +257,7 @@ def test_stale_dns_does_not_make_a_services_seed_outdated(file, make_ring):
                      "--nodes", 2, f"--wait={TIMEOUT}", env=hosts.env)
         assert status.returncode == 0, status.stdout + status.stderr
         # This finding shows that the node has looked for mistakes again.
-        ring[0].call("CONFIG", "SET", "tls-names", f"{NAME} a,{address}")
+        ring[0].here("CONFIG", "SET", "tls-names", f"{NAME} a,{address}")
         wait_for(lambda: f"omits a,{address}" in ring[0].log())
         assert "is in ring-seeds" not in ring[0].log()
         for node in ring:

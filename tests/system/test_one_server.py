@@ -24,13 +24,16 @@ def scan_pages(client, **options):
             return
 
 
+def count_copies(ring):
+    return sum(node.here("INFO", "keyspace")["db0"]["keys"] for node in ring)
+
+
 @pytest.mark.parametrize("keys, count", [(300, 10), (8000, 100), (8000, 2000)])
 def test_scan_examines_about_count_keys(common_ring, keys, count):
     client = common_ring[1].client()
     names = [f"{'page' if i % 100 else 'cart'}:{i}" for i in range(keys)]
     client.mset(dict.fromkeys(names, 1))
-    wait_for(lambda: sum(node.info()["db0"]["keys"]
-                         for node in common_ring) == 3 * keys)
+    wait_for(lambda: count_copies(common_ring) == 3 * keys)
     pages = list(scan_pages(client, count=count))
     assert sorted(sum(pages, [])) == sorted(names)
     assert keys / count / 2 <= len(pages) <= keys / count * 1.25 + 1
@@ -42,8 +45,7 @@ def test_scan_examines_about_count_keys(common_ring, keys, count):
 def test_scan_pages_through_one_large_slot(common_ring):
     names = [f"{{tag}}{i}" for i in range(3000)] + list("abcdefgh")
     common_ring[0].client().mset(dict.fromkeys(names, 1))
-    wait_for(lambda: sum(node.info()["db0"]["keys"]
-                         for node in common_ring) == 3 * len(names))
+    wait_for(lambda: count_copies(common_ring) == 3 * len(names))
     for node in common_ring:
         pages = list(scan_pages(node.client(), count=500))
         assert sorted(sum(pages, [])) == sorted(names)
@@ -54,8 +56,9 @@ def test_info_lists_the_databases_of_all_nodes(common_ring):
     common_ring[0].client(db=3).rpush("jobs", 1)
     for node in common_ring:
         for section in "keyspace", "default", "everything":
-            assert [name for name in node.info(section)
-                    if re.fullmatch(r"db\d+", name)] == ["db3"]
+            for ask in node.call, node.here:
+                assert [name for name in ask("INFO", section)
+                        if re.fullmatch(r"db\d+", name)] == ["db3"]
     common_ring[0].call("FLUSHALL")
     wait_for(lambda: not any(node.info("keyspace") for node in common_ring))
 
@@ -138,7 +141,7 @@ def test_config_set_of_the_same_policy_changes_nothing(start_ring):
         return re.findall(rb"config:%s [ -~]+" % name, b"".join(
             path.read_bytes() for path in ring[0].dir.glob("*members")))
 
-    ring[2].call("CONFIG", "SET", "maxmemory", "1mb")
+    ring[2].here("CONFIG", "SET", "maxmemory", "1mb")
     wait_for(is_refused)
     client.config_set("maxmemory-policy", "volatile-lru")
     assert is_refused()
@@ -188,7 +191,7 @@ def test_the_policy_is_ring_wide_and_maxmemory_is_not(make_ring, tmp_path):
     ring[2].process.send_signal(signal.SIGHUP)
     wait_for(lambda: "overrides the configured 'allkeys-lfu'" in ring[2].log())
     assert ring[2].info()["maxmemory_policy"] == "volatile-ttl"
-    ring[1].call("CONFIG", "SET", "maxmemory", "1mb")
+    ring[1].here("CONFIG", "SET", "maxmemory", "1mb")
     number = next(member["number"] for member in
                   map(pairs, ring[1].call("KULA.NODES")) if member["self"])
 
@@ -209,9 +212,9 @@ def test_status_warns_of_settings_that_differ(start_ring):
         return [finding["text"] for finding in findings["findings"]
                 if "differ" in finding["text"]]
 
-    ring[1].call("CONFIG", "SET", "maxmemory", "1000mb")
+    ring[1].here("CONFIG", "SET", "maxmemory", "1000mb")
     assert warnings() == []
-    ring[1].call("CONFIG", "SET", "maxmemory", "2gb", "timeout", 300)
+    ring[1].here("CONFIG", "SET", "maxmemory", "2gb", "timeout", 300)
     assert re.search(r"differ in (maxmemory, timeout|timeout, maxmemory)\.",
                      warnings()[0])
     ring.wait_healthy()

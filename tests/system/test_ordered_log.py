@@ -76,7 +76,7 @@ def test_the_log_of_a_disk_tier_is_kept_from_now_on(start_ring):
 
 def turn_log_on(node):
     rewrites = node.info()["aof_rewrites"]
-    node.call("CONFIG", "SET", "appendonly", "yes")
+    node.here("CONFIG", "SET", "appendonly", "yes")
     wait_for(lambda: node.info()["aof_rewrites"] > rewrites, "a full log")
     node.options += ["--appendonly", "yes"]
 
@@ -118,7 +118,7 @@ def run_without_the_log(ring, node):
 
 
 def turn_the_log_off(ring, node):
-    node.call("CONFIG", "SET", "appendonly", "no")
+    node.here("CONFIG", "SET", "appendonly", "no")
     ring[0].call("SET", "k", "new")
     node.kill()
 

@@ -24,7 +24,7 @@ def add_user(node, user, rules):
 
 
 def test_a_refused_cache_clear_is_noted_with_a_cure_that_works(start_ring):
-    ring = start_ring(3, "--server-view", "ring")
+    ring = start_ring(3)
     add_user(ring[0], "app", "~* +@all -@admin -flushdb")
     for node in ring:
         send(node, "app", "SET job 1", "SELECT 1", "FLUSHDB")

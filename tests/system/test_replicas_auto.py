@@ -112,7 +112,7 @@ def test_lowered_maxmemory_divides_instead_of_evicting(six):
                "--maxmemory", 3 * MAXMEMORY)
     keys = load(ring, MAXMEMORY)
     assert has_copies(ring, 6)
-    ring[3].call("CONFIG", "SET", "maxmemory", MAXMEMORY)
+    ring[3].here("CONFIG", "SET", "maxmemory", MAXMEMORY)
     await_copies(ring, 3)
     assert (ring[0].call("DBSIZE"), evicted(ring)) == (keys, 0)
 

@@ -22,7 +22,7 @@ def value(node, name):
 
 
 @pytest.mark.ci
-def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
+def test_absent_nodes_catch_up_and_one_node_can_differ(start_ring):
     ring = start_ring(3)
     first, second, absent = ring
     config(first, "diff")
@@ -37,7 +37,7 @@ def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
         assert value(node, "read-quorum") == "1"
 
     slow = "slowlog-log-slower-than"
-    second.call("CONFIG", "SET", slow, 5)
+    second.here("CONFIG", "SET", slow, 5)
     config(first, "set", "slowlog-max-len", 7)
     row, = config(first, "diff", slow, code=1)["settings"]
     assert row["ring_value"] == value(first, slow) == "-1"

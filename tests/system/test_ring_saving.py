@@ -65,19 +65,19 @@ def test_a_rule_from_one_node_to_a_ring(make_ring, tier):
     assert ring[0].call("GET", "deleted") is None
 
     for node in ring:
-        node.call("CONFIG", "SET", "appendonly", "no")
+        node.here("CONFIG", "SET", "appendonly", "no")
         assert has_log(node)
-        node.call("CONFIG", "SET", "save", "")
+        node.here("CONFIG", "SET", "save", "")
         wait_for(lambda: not has_log(node))
     fill(ring[0], "later")
     for node in ring:
-        node.call("CONFIG", "SET", "save", RULE[1])
+        node.here("CONFIG", "SET", "save", RULE[1])
         node.call("SAVE")
     for node in ring:
         node.kill()
     ring.start()
     assert values(ring[2]) == {"later"}
-    ring[0].call("CONFIG", "SET", "save", "", "appendonly", "yes")
+    ring[0].here("CONFIG", "SET", "save", "", "appendonly", "yes")
     assert ring[0].call("WAITAOF", 1, 2, 0) == [1, 2]
 
 
@@ -153,7 +153,7 @@ def test_waitaof_counts_the_owners_that_have_synced(start_ring):
     with pytest.raises(redis.ResponseError, match="timeout is negative"):
         waitaof(1, 0, -1)
 
-    ring[4].call("CONFIG", "SET", "appendonly", "no")
+    ring[4].here("CONFIG", "SET", "appendonly", "no")
     with pytest.raises(redis.ResponseError, match="appendonly is disabled"):
         ring[4].call("WAITAOF", 1, 0, 0)
     assert ring[4].call("WAITAOF", 0, 1, 0) == [1, 1]

@@ -240,7 +240,7 @@ def test_moving_precedes_a_stop(ring):
     bound.append(movable(node, "CLIENT SETINFO LIB-NAME redis-py"))
     unaware = Wire(node.port)
     unaware.call("GET", "key")
-    node.call("CONFIG", "SET", "shutdown-timeout", 2 * TIMEOUT)
+    node.here("CONFIG", "SET", "shutdown-timeout", 2 * TIMEOUT)
     node.process.terminate()
 
     word, _, seconds, endpoint = plain.read()
@@ -446,5 +446,5 @@ def test_a_small_node_is_the_last_choice(make_ring):
     wait_for(lambda: set(sources(small)) == {large.port})
     assert large.call("SETNX", "lock", 1) == 1
     wait_for(lambda: small.info("ring")["replica_sets_led"] == 0)
-    small.call("CONFIG", "SET", "maxmemory", "200mb")
+    small.here("CONFIG", "SET", "maxmemory", "200mb")
     wait_for(lambda: small.port in sources(large))

@@ -33,12 +33,6 @@ def raw(client):
     return client.execute_command
 
 
-def alone(node):
-    client = node.client()
-    client.execute_command("KULA.VIEW", "NODE")
-    return client
-
-
 def values(ring, name):
     return [node.client().config_get(name)[name] for node in ring]
 
@@ -56,7 +50,7 @@ def read_until(connection, word, count=1):
 
 
 def test_monitor_shows_each_command_once_and_no_password(ring):
-    wide, narrow = monitor(ring[0].client()), monitor(alone(ring[0]))
+    wide, narrow = monitor(ring[0].client()), monitor(ring[0].tool())
     for node in reversed(ring):
         app = node.app()
         app.set("plain", 1)
@@ -115,7 +109,7 @@ def test_user_without_permission_learns_nothing(ring):
     assert [entry["object"] for entry in entries].count("monitor") == 3
     assert len(raw(admin)("ACL", "LOG")) == 10
     assert raw(admin)("ACL", "LOG", "RESET") == "OK"
-    assert raw(alone(ring[2]))("ACL", "LOG") == []
+    assert raw(ring[2].tool())("ACL", "LOG") == []
 
 
 def test_logs_merge_newest_first(ring):
@@ -159,7 +153,7 @@ def test_hot_keys_add_up(ring):
 def test_clients_are_listed_once_and_found_by_id(ring):
     workers = [node.app(client_name="worker") for node in ring]
     ids = [worker.client_id() for worker in workers]
-    wide, narrow = raw(ring[0].client()), raw(alone(ring[0]))
+    wide, narrow = raw(ring[0].client()), raw(ring[0].tool())
     assert wide("CLIENT", "LIST").count("name=worker") == 3
     assert narrow("CLIENT", "LIST").count("name=worker") == 1
     assert ring[0].ctl("clients", "--json").stdout.count('"worker"') == 3
@@ -193,7 +187,7 @@ def test_config_set(ring):
         for value in changes:
             assert admin("CONFIG", "SET", name, value) == "OK"
             assert values(ring, name) == [value] * 3
-    alone(ring[2]).config_set("maxmemory", 400000000)
+    ring[2].tool().config_set("maxmemory", 400000000)
     for name in ("maxmemory", "dir", "availability-zone", "tls-ciphers",
                  "cluster-announce-port"):
         with pytest.raises(redis.ResponseError, match="KULA.VIEW NODE"):
@@ -237,12 +231,13 @@ def test_keyspace_counts_keys_not_copies(common_ring):
     for number in range(400):
         pipeline.set(number, 1, ex=10_000 if number % 4 == 0 else None)
     pipeline.wait(2, 0).execute()
-    client.execute_command("KULA.VIEW", "RING")
     figures = client.info("keyspace")["db3"]
     assert (figures["keys"], figures["expires"]) == (400, 100)
     assert 9_000_000 < figures["avg_ttl"] <= 10_000_000
-    assert client.execute_command("RESET")
+    client.execute_command("KULA.VIEW", "NODE")
     assert client.info("keyspace")["db3"]["avg_ttl"] == 0
+    assert client.execute_command("RESET")
+    assert client.info("keyspace")["db3"]["keys"] == 400
 
 
 def cli_line(node, *words):

@@ -62,7 +62,7 @@ def test_an_absurd_limit_is_held_until_most_files_agree(make_ring, tmp_path):
         assert kept(ring[0]) == len(KEYS)
 
     # A command ends the hold, and the next reload does not undo that.
-    ring[2].call("CONFIG", "SET", "maxmemory", "3gb")
+    ring[2].here("CONFIG", "SET", "maxmemory", "3gb")
     wait_for(lambda: "held back" not in status(ring[0]))
     reload(ring[2])
     assert limit(ring[2]) == 3 << 30

@@ -50,8 +50,8 @@ def check_commands_count_where_asked(ring):
         >= {(key, "asker") for key in keys[10:]}
     for node in ring[1:]:
         assert calls(node) == {}
-        assert {entry[3][0] for entry in node.call("SLOWLOG", "GET", -1)} \
-            <= {"CONFIG", "INFO", "SLOWLOG"}
+        assert {entry[3][0] for entry in node.here("SLOWLOG", "GET", -1)} \
+            <= {"CONFIG", "INFO", "KULA.VIEW", "SLOWLOG"}
 
 
 def check_scan(ring):

@@ -54,7 +54,7 @@ def predicted(node):
 
 def measured(node):
     """Count the failing slots. One key stands for each list of owners."""
-    client = node.client()
+    client = node.tool()
     sizes, tags = {}, {}
     for first, last, owners, _ in pairs(node.call("KULA.RING"))["ranges"]:
         sizes[tuple(owners)] = sizes.get(tuple(owners), 0) + last - first + 1
@@ -97,7 +97,7 @@ def follow_advice(node):
 
 
 def configure(ring, *setting):
-    ring[0].call("CONFIG", "SET", *setting)
+    ring[0].here("CONFIG", "SET", *setting)
     for node in filter(lambda node: node.is_running(), ring):
         wait_for(lambda: node.client().config_get(setting[0]) == pairs(setting))
 
@@ -166,10 +166,10 @@ def test_uneven_racks_weights_and_a_dead_node(make_ring):
     assert {row["name"]: row["weight_before"] for row in plan["nodes"]} == {
         "cache-0": 1, "cache-1": 0.5, "cache-2": 1, "cache-3": 1}
 
-    ring[2].call("CONFIG", "SET", "maxmemory", "1mb")
+    ring[2].here("CONFIG", "SET", "maxmemory", "1mb")
     full, = wait_for(lambda: findings(first, "full"))
     assert "on all keys, because cache-2 has reached maxmemory" in full["text"]
-    ring[2].call("CONFIG", "SET", "maxmemory", "1gb")
+    ring[2].here("CONFIG", "SET", "maxmemory", "1gb")
 
     first.call("KULA.PREFIX", "SET", "cart:", "r", 3)
     first.call("KULA.PREFIX", "SET", "order:", "r", 3, "mode", "strict")
@@ -177,7 +177,7 @@ def test_uneven_racks_weights_and_a_dead_node(make_ring):
     wait_for(lambda: "\nReads fail on all keys under 1 stricter prefix rule."
              in first.ctl("status").stdout)
     with pytest.raises(redis.ResponseError, match="NOQUORUM"):
-        first.call("GET", "order:1")
+        first.here("GET", "order:1")
     assert first.call("GET", "cart:1") is None, "a stand-in counts towards R"
 
 
@@ -226,7 +226,7 @@ def test_a_mixed_ring_gets_one_line_and_a_code_for_each_finding(make_ring):
     assert {"flush-fails", "restart-nodes", "quorum-exceeds-copies"} <= codes
 
     for node in ring[1], ring[2]:
-        node.call("CONFIG", "SET", "maxmemory", 1)
+        node.here("CONFIG", "SET", "maxmemory", 1)
     assert {row["name"]: row["refusal_code"] for row in status(ring[0])["nodes"]
             if row["name"] in ("cache-1", "cache-2")} == {
                 "cache-1": "memory", "cache-2": "memory"}

@@ -505,7 +505,7 @@ def test_tls_replication_needs_a_bus_certificate_only_in_a_ring(
     start_secure(*options, "--ring-seeds", f"127.0.0.1:{first.bus_port}")
     wait_for(lambda: links(first)[0] > 0)
     with pytest.raises(redis.ResponseError, match="Unable to update TLS"):
-        first.call("CONFIG SET", "tls-cert-file", str(server_only.cert),
+        first.here("CONFIG SET", "tls-cert-file", str(server_only.cert),
                    "tls-key-file", str(server_only.key))
 
 
@@ -540,7 +540,7 @@ def test_ctl(start_secure, authority, stranger):
 def test_ctl_checks_host_names(make_ring, authority):
     def serve(node, name, hosts):
         cert, key = authority.issue(name, hosts=hosts)
-        node.call("CONFIG", "SET", "tls-cert-file", str(cert),
+        node.here("CONFIG", "SET", "tls-cert-file", str(cert),
                   "tls-key-file", str(key))
 
     def mismatches(*options):
@@ -623,7 +623,7 @@ def test_running_ring_moves_to_tls(start_ring, authority):
         for mode in "optional", "yes":
             for node in ring:
                 load.wait_for_progress()
-                node.call("CONFIG SET", "tls-cluster", mode)
+                node.here("CONFIG SET", "tls-cluster", mode)
             wait_for(lambda: all(links(node)[1] == 0 for node in ring))
         load.wait_for_progress()
     assert (load.errors, load.wrong) == ([], [])
@@ -646,7 +646,7 @@ def test_ring_moves_to_tls_by_restarts(start_ring, authority):
             load.restart(node)
             ring.wait_healthy()
         for node in ring:
-            node.call("CONFIG SET", "tls-cluster", "yes")
+            node.here("CONFIG SET", "tls-cluster", "yes")
         load.wait_for_progress()
     assert [e for e in load.errors if "LOADING" not in e] == load.wrong == []
     port = ring[0].info("tls")["tls_port"]
@@ -659,7 +659,7 @@ def test_ring_moves_to_tls_by_restarts(start_ring, authority):
 def test_plain_links_end_when_tls_is_required(start_ring, authority):
     ring = start_ring(2, *authority.server_options())
     wait_for(lambda: links(ring[0])[1] > 0)
-    ring[0].call("CONFIG SET", "tls-cluster", "yes")
+    ring[0].here("CONFIG SET", "tls-cluster", "yes")
     wait_for(lambda: links(ring[0]) == links(ring[1]) == (0, 0))
 
 

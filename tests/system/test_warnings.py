@@ -108,7 +108,7 @@ def test_a_plain_bus_beside_tls_clients(make_ring, authority, tmp_path,
         return
     wait_for(lambda: "tls-cluster" in notes())
     for node in ring:
-        node.call("CONFIG", "SET", "tls-cluster", "yes")
+        node.here("CONFIG", "SET", "tls-cluster", "yes")
     wait_for(lambda: ring[0].info("tls")["bus_links_tls"] > 0 and
              notes() == "[]")
 
@@ -119,7 +119,7 @@ def test_a_ring_that_returns_to_old_logs(start_ring, outdated):
     ring = start_ring(3, "--appendonly", "yes")
     ring[0].call("SET", "key", "old")
     for node in ring[:outdated]:
-        node.call("CONFIG", "SET", "appendonly", "no")
+        node.here("CONFIG", "SET", "appendonly", "no")
     ring[0].call("DEL", "key")
     for node in ring:
         node.stop()
@@ -164,7 +164,7 @@ def test_the_headline_tells_an_outage_from_a_lost_copy(start_ring):
 def test_oom_names_the_command_for_all_nodes(start_ring):
     ring = start_ring(2, "--maxmemory", "1gb")
     assert ring[0].ctl("config", "set", "maxmemory", "1mb").returncode == 0
-    ring[0].call("CONFIG", "SET", "maxmemory", "1gb")
+    ring[0].here("CONFIG", "SET", "maxmemory", "1gb")
 
     def error():
         try:

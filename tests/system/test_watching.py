@@ -190,7 +190,7 @@ def sweep_routes(admin):
                                    pytest.param(3, marks=pytest.mark.full),
                                    pytest.param(5, marks=pytest.mark.full)])
 def test_watching_never_waits_for_data(make_ring, count):
-    ring = make_ring(count, "--io-threads", WORKERS, "--server-view", "ring")
+    ring = make_ring(count, "--io-threads", WORKERS)
     for node in ring:
         node.cluster_port = free_port()
         node.options += ["--cluster-client-port", node.cluster_port]

@@ -75,7 +75,7 @@ def test_sentinels_agree_on_a_master_in_the_clients_rack(ring):
     for zone, network in NETWORKS.items():
         wait_for(lambda: is_in_zone(ring, masters(ring, network), zone))
     wait_for(lambda: len(masters(ring, "127.0.9")) > 1)
-    ring[2].call("CONFIG", "SET", "rack-subnets", SUBNETS + " z2 127.0.9.0/24")
+    ring[2].here("CONFIG", "SET", "rack-subnets", SUBNETS + " z2 127.0.9.0/24")
     wait_for(lambda: masters(ring, "127.0.9") == {ring[2].port})
 
 

@@ -647,8 +647,8 @@ expect_during_stall(const char *setting, const char *lines, const char *reply,
     uint32_t primary = primary_of(sim, 0, NODES, "q");
     struct waiting *client;
 
-    if (setting != NULL)
-        sim_set_setting(sim, SETTING_QUORUM_ERROR_DISCONNECT, setting);
+    sim_connect_applications(sim);
+    sim_set_setting(sim, SETTING_QUORUM_ERROR_DISCONNECT, setting);
     sim_pause(sim, primary, sim_now_ms(sim) + RECOVERY_MS);
     client = send_inline(sim, (primary + 1) % NODES, 0, lines);
     for (uint32_t i = 2; i < NODES; i++) /* or the next primary would answer */
@@ -664,14 +664,14 @@ expect_during_stall(const char *setting, const char *lines, const char *reply,
 
 CASE(blocking, an_uncertain_pop_closes_the_connection)
 {
-    expect_during_stall(NULL, "PING\r\nBRPOP q 1\r\nPING", "+PONG", true);
+    expect_during_stall("blocking", "PING\r\nBRPOP q 1\r\nPING", "+PONG", true);
     expect_during_stall("all", "BRPOP q 1", "", true);
     expect_during_stall("none", "BRPOP q 1", "-UNCERTAIN", false);
 }
 
-CASE(blocking, other_commands_close_it_only_on_request)
+CASE(blocking, other_commands_close_it_only_with_all)
 {
-    expect_during_stall(NULL, "RPOP q", "-UNCERTAIN", false);
+    expect_during_stall("blocking", "RPOP q", "-UNCERTAIN", false);
     expect_during_stall("all", "PING\r\nRPOP q\r\nPING\r\nGET x", "+PONG",
                         true);
 }

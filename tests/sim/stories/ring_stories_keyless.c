@@ -128,6 +128,7 @@ CASE(keyless, only_a_burst_of_greetings_shares_the_keyspace_lines)
 
     for (uint32_t i = 0; i < ARRAY_LEN(views); i++) {
         begin();
+        sim_connect_applications(sim);
         sim_set_setting(sim, SETTING_SERVER_VIEW, views[i]);
         cr_assert(!lists(2, "INFO", "db0:"));
         (void)sim_run_for(sim, 1000);

@@ -25,8 +25,8 @@ begin(uint32_t workers)
                                        .nodes = NODES,
                                        .workers = workers,
                                        .ring = &SLOPPY});
+    sim_connect_applications(sim);
     becomes_quiet(sim, NODES, UP_MS);
-    sim_set_setting(sim, SETTING_SERVER_VIEW, "ring");
 }
 
 static const struct cmd_shared *
@@ -235,7 +235,6 @@ CASE(view, a_node_that_has_forgotten_the_versions_can_make_a_change)
     sim_exit(sim, 1);
     sim_start(sim, 1);
     becomes_quiet(sim, NODES, UP_MS);
-    SAYS(sim, 1, "KULA.VIEW RING", OK);
     SAYS(sim, 1, "CONFIG SET timeout 800", OK);
     cr_assert(nodes_with(SETTING_TIMEOUT, 800) == NODES);
     sim_free(sim);

@@ -149,7 +149,7 @@ def test_make_env_keeps_an_existing_ring(tmp_path):
                    env={"KULA_PASSWORD": "a $b", "KULA_RING_SECRET": "old"},
                    check=True)
     assert {"KULA_PASSWORD='a $b'", "KULA_RING_SECRET='old'", "KULA_HOST=",
-            "KULA_REPLICAS=3", "KULA_DISCONNECT="} < {
+            "KULA_MAXMEMORY_POLICY=allkeys-lru"} < {
                 *(tmp_path / ".env").read_text().splitlines()}
 
 

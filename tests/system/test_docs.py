@@ -220,6 +220,9 @@ def test_quorum_table_is_the_one_that_the_simulator_checks():
 
 
 def test_sample_configuration_is_valid(tmp_path):
-    result = run(SERVER, TOP / "utils/kula.conf", "--check-config",
-                 cwd=tmp_path)
+    """It sets nothing, so that a later release can change a default."""
+    text = (TOP / "utils/kula.conf").read_text()
+    assert not re.search(r"^[^#\n]", text, re.M)
+    (tmp_path / "kula.conf").write_text(re.sub(r"(?m)^#\b", "", text))
+    result = run(SERVER, "kula.conf", "--check-config", cwd=tmp_path)
     assert result.returncode == 0, result.stdout + result.stderr

@@ -253,34 +253,29 @@ def installer(plane, tmp_path):
     return Installer(plane, tmp_path)
 
 
-def test_every_tool_renders_the_recommended_settings(plane, installer):
-    lines = "server-view ring\nquorum-error-disconnect all\n"
-    conf = installer.apply()
-    assert lines in conf and installer.apply() == conf
-    assert "quorum-error-disconnect all" in plane.run("helm", "template", CHART)
-    without = conf.replace(lines, "")
-    assert installer.apply("--set", "recommendedSettings=false") == without
-    assert installer.apply("--reuse-values") == without
-    assert installer.apply("--reset-values") == conf
+def test_a_node_view_of_the_last_chart_is_not_dropped(installer, tmp_path):
+    installer.apply("--set", "serverView=node", chart=old_chart(tmp_path))
+    assert "to config" in installer.attempt("--reuse-values").stderr
+    assert "server-view node" in installer.apply(
+        "--reuse-values", "--set", "config=server-view node,serverView=")
 
 
 @pytest.mark.parametrize("values", [
     "config=maxclients 99", "persistence.enabled=false,auth.enabled=false",
     "tls.enabled=true,auth.usersSecret=users,cluster.enabled=true,copies=3,"
     "eviction.prefixes.bull=noeviction,sentinel.enabled=false"])
-def test_an_upgrade_from_the_last_chart_keeps_kula_conf(plane, installer,
-                                                        tmp_path, values):
+def test_an_upgrade_from_the_last_chart_keeps_kula_conf(installer, tmp_path,
+                                                        values):
+    """That includes the eviction policy, and the line that loads the log."""
     old = old_chart(tmp_path)
-    # Without a cluster, that chart left out the recommended settings.
-    before, after = (conf_of(plane.run("helm", "template", "kula", chart,
-                                       "--set", values + more))
-                     for chart, more in ((old, ",recommendedSettings=true"),
-                                         (CHART, "")))
-    assert before == after
+    conf = installer.apply("--set", values, chart=old)
+    assert "maxmemory-policy allkeys-lru" in conf
+    wanted = conf.replace("server-view ring\nquorum-error-disconnect all\n",
+                          "").replace("appendonly no", 'save ""')
     for options in ["--reuse-values"], ["--set", values]:
-        conf = installer.apply("--set", values, chart=old)
-        assert installer.apply(*options) == conf
-    assert installer.apply("--set", values, chart=old) == conf
+        assert installer.apply(*options) == wanted
+    assert installer.apply("--set", f"{values},recommendedSettings=true",
+                           chart=old) == conf
 
 
 @pytest.mark.parametrize("first, second, message", [
@@ -293,15 +288,14 @@ def test_a_release_cannot_gain_or_lose_its_ring_file(installer, first, second,
 
 
 @pytest.mark.parametrize("values, wanted", [
-    ("copies=3", "evicts keys (allkeys-lru)"),
-    ("config=maxmemory-policy noeviction", "refuses writes"),
-    ("recommendedSettings=false", "need recommendedSettings=true"),
+    ("maxmemoryPolicy=allkeys-lru", "evicts keys (allkeys-lru)"),
+    ("config=maxmemory-policy allkeys-lfu", "evicts keys (allkeys-lfu)"),
     ("service.type=NodePort", "also exposes the Sentinel port"),
     ("service.type=LoadBalancer,sentinel.enabled=false", "get service kula"),
     ("ringSecret=absent", "WARNING: The pods cannot start"),
     ("resources.limits.memory=1.5Gi", "WARNING: The memory request"),
     ("resources.limits.memory=2147483648", "WARNING: The memory request"),
-    ("resources.limits.memory=1024Mi", "evicts keys"),
+    ("resources.limits.memory=1024Mi", "refuses writes"),
     ("rack=zone,replicaCount=4", "WARNING: In three zones")])
 def test_the_notes(installer, values, wanted):
     notes = installer.attempt("--set", values).stdout
@@ -323,12 +317,11 @@ def test_the_notes_read_the_ring_file(plane, installer, tmp_path, space,
 
 
 def test_an_upgrade_turns_tls_off_only_without_pods(plane, installer, tmp_path):
-    conf = installer.apply("--set", "tls.enabled=true",
-                           chart=old_chart(tmp_path))
+    installer.apply("--set", "tls.enabled=true", chart=old_chart(tmp_path))
     for options in ("--set=image.tag=2",
                     "--reuse-values --set=tls.enabled=false"):
         assert "turn TLS off" in installer.attempt(*options.split()).stderr
-    assert installer.apply("--reuse-values") == conf
+    assert "tls-port" in installer.apply("--reuse-values")
     installer.apply("--set", "replicaCount=0")
     assert "tls-port" not in installer.apply("--set", "replicaCount=3")
 
@@ -445,12 +438,6 @@ def test_the_service_prefers_the_clients_zone(plane, version, wanted, values):
 def test_without_a_cluster_the_service_suits_older_ones(plane):
     rendered = plane.run("helm", "template", CHART, "--kube-version", "1.34.0")
     assert "trafficDistribution: PreferClose" in rendered
-
-
-def test_the_server_view_is_set_only_on_request(plane):
-    assert "--server-view" not in plane.run("helm", "template", CHART)
-    assert "- --server-view\n            - ring\n" in plane.run(
-        "helm", "template", CHART, "--set", "serverView=ring")
 
 
 def test_the_users_affinity_is_kept(plane):
@@ -573,7 +560,7 @@ def test_users_cluster_port_policy_and_backup(release):
         redis.Redis(*address).get("key")
     client = redis.Redis(*address, username="app", password="secret")
     assert client.set("key", "saved") and client.info()["cluster_enabled"]
-    assert client.info()["maxmemory_policy"] == "allkeys-lru"
+    assert client.info()["maxmemory_policy"] == "noeviction"
     assert (pod.root / pod.env["TMPDIR"][1:]).is_dir(), "a volume is mounted"
 
     volume = pod.engine.root / "safe"
@@ -629,8 +616,8 @@ def test_the_replica_count_grows_and_shrinks_the_ring(release):
             first[0].call("KULA.TOPOLOGY", "STATUS"))["epoch"] > 1)
         release.apply(replicaCount=7)
         grown = release.wait_healthy(7)
-        assert all(pod.call("INFO", "keyspace")["db0"]["keys"]
-                   for pod in grown)
+        status = grown[0].run("kula-ctl", "status", "--json").stdout
+        assert all(node["keys"] for node in json.loads(status)["nodes"])
         release.scale(3)
         assert release.wait_healthy(3) == first
         load.wait_for_progress()

@@ -294,13 +294,9 @@ def previous(tmp_path_factory):
 
 
 def test_a_release_of_the_previous_chart(previous, cluster, image):
-    def read_conf():
-        return cluster("kubectl get configmap/kula "
-                       r"-o 'jsonpath={.data.kula\.conf}'")
-
     def read_settings():
-        return client.config_get("server-view", "quorum-error-disconnect",
-                                 "maxmemory-policy", "proc-title-template")
+        return client.config_get("appendonly", "maxmemory-policy",
+                                 "proc-title-template")
 
     chart, programs = previous
     add_variant(cluster.machine, image, "old", programs)
@@ -308,7 +304,7 @@ def test_a_release_of_the_previous_chart(previous, cluster, image):
               "--set 'config=proc-title-template $(POD_NAME)$$'")
     cluster.upgrade(f"{values} --set image.tag=old", chart=chart)
     client = cluster.client(password="secret")
-    conf, settings = read_conf(), read_settings()
+    settings = read_settings()
     old_version = client.info()["kula_version"]
     with Writers({"plain": lambda: client}).running() as writers:
         for used, options, is_old in (
@@ -316,7 +312,7 @@ def test_a_release_of_the_previous_chart(previous, cluster, image):
                 (CHART, values, False)):
             cluster.upgrade(options, chart=used)
             writers.wait_for_progress()
-            assert (read_conf(), read_settings()) == (conf, settings)
+            assert read_settings() == settings
             assert (client.info()["kula_version"] == old_version) == is_old
         cluster("kubectl exec kula-0 -- kula-ctl upgrade finalize --yes")
     writers.check(client)

@@ -84,14 +84,12 @@ def test_the_guides_ring(tmp_path, is_upgrade):
 def test_compose(make_ring, tmp_path, is_upgrade):
     folder = TOP / "utils/container"
     values = {"KULA_PASSWORD": "password", "KULA_RING_SECRET": "s" * 32,
-              "KULA_HOST": "127.0.0.1", "KULA_REPLICAS": "auto",
-              "KULA_SERVER_VIEW": "ring", "KULA_DISCONNECT": "all"}
+              "KULA_HOST": "127.0.0.1", "KULA_MAXMEMORY_POLICY": "noeviction"}
     text = re.search(r"content: \|\n(.*?)\n\n",
                      (folder / "compose.yaml").read_text(), re.S)[1]
     ring = make_ring(3)
-    configure(ring, re.sub(r"\$\{(\w+):(.)(.*?)\}",
-                           lambda m: m[3] if m[2] == "+" else values[m[1]],
-                           text), tmp_path)
+    configure(ring, re.sub(r"\$\{(\w+):.*?\}", lambda m: values[m[1]], text),
+              tmp_path)
     for node in ring:
         node.ctl_options = ["-a", "password"]
         node.client_options = {"password": "password"}

@@ -63,8 +63,8 @@ def test_init_writes_private_files_and_never_overwrites(ring):
     assert told["cache"] and len(told["next"]) == 2 and told["warnings"]
     cache = ring.parents[1] / "pages/ring"
     assert [value(cache, name) for name in (
-        "ring-seeds", "bus-bind", "appendonly", "maxmemory-policy")] == \
-        ["[::1]:16379", "* ::*", "no", "allkeys-lru"]
+        "ring-seeds", "bus-bind", "save", "maxmemory-policy")] == \
+        ["[::1]:16379", "* ::*", '""', "allkeys-lru"]
     assert "flushdb" not in value(cache, "user app")
     # The settings that it suggests in comments are valid too.
     join(re.sub(r"(?m)^# (?=maxmemory|rack-|sloppy|tls-)", "",

@@ -1,7 +1,7 @@
 /*
- * The verb init: write the folder of a new ring. Its ring file spells out every
- * recommended setting, so that no server default has to change, and a later
- * release changes no existing ring.
+ * The verb init: write the folder of a new ring. Its ring file sets what the
+ * server cannot know, such as addresses and logins, and otherwise keeps the
+ * server's defaults.
  */
 #include "base/err.h"
 #include "config/check.h"
@@ -231,24 +231,18 @@ put_behaviour(bool is_cache, struct buf *out)
 {
     buf_must_printf(
         out, "\n%s",
-        is_cache ? "# A cache: it evicts keys when it is full, and loses them "
-                   "if all nodes stop.\n"
-                   "maxmemory-policy allkeys-lru\n"
-                   "appendonly no\n"
-                 : "# A full ring refuses writes, and each node keeps a commit "
-                   "log on disk.\n"
-                   "maxmemory-policy noeviction\n"
-                   "appendonly yes\n");
+        is_cache
+            ? "# A cache: it evicts keys when it is full, and loses them "
+              "if all nodes stop.\n"
+              "maxmemory-policy allkeys-lru\n"
+              "save \"\"\n"
+            : "# Keep the commit log even while the ring has only one node.\n"
+              "appendonly yes\n");
     buf_must_printf(
         out,
         "\n"
-        "# Act like one Redis: each node has every key while they fit, server "
-        "commands\n"
-        "# cover all nodes, and an outage closes connections, which clients "
-        "retry.\n"
+        "# Each node has every key while they fit.\n"
         "replicas auto\n"
-        "server-view ring\n"
-        "quorum-error-disconnect all\n"
         "\n"
         "# Set this if other programs share the hosts. The default is 80 %% of "
         "memory.\n"

@@ -21,14 +21,14 @@ several definitions consult the installed ConfigMap.
 
 {{/*
 An installed ring keeps its line, or its lack of one. Otherwise an upgrade could
-start to evict its queues.
+make a full cache refuse writes.
 */}}
 {{- define "kula.policy" -}}
 {{- $conf := include "kula.installed" (list . "kula.conf") -}}
 {{- if and $conf (not .Values.maxmemoryPolicy) -}}
 {{ regexFind `(?im)^[ \t]*maxmemory-policy[ \t].*` $conf | trim }}
 {{- else -}}
-maxmemory-policy {{ .Values.maxmemoryPolicy | default "allkeys-lru" }}
+maxmemory-policy {{ .Values.maxmemoryPolicy | default "noeviction" }}
 {{- end -}}
 {{- end }}
 
@@ -75,6 +75,7 @@ ring-seeds ""
 include /run/kula/private/pod.conf
 {{- if not .Values.persistence.enabled }}
 appendonly no
+save ""
 {{- end }}
 {{- end }}
 
@@ -111,11 +112,8 @@ ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
 replicas {{ include "kula.copies" . }}
 include /run/kula/private/pod.conf
-appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
-{{- if .Values.recommendedSettings }}
-server-view ring
-quorum-error-disconnect all
-{{- end }}
+{{- /* Without appendonly, a lone pod and an image of 1.0 would not load their log. */}}
+{{ .Values.persistence.enabled | ternary "appendonly yes" `save ""` }}
 {{- end }}
 
 {{- define "kula.listeners" -}}
@@ -147,6 +145,13 @@ scaling commands count as secrets, because they usually carry a token.
 {{- $user := `user["']?[ \t].*[ \t]["']?([<>]|[#!][0-9a-f]{64})` -}}
 {{- with regexFind (printf `(?im)^[ \t]*["']?(%s|%s)` $secret $user) .Values.config -}}
 {{- fail (printf "config has a password or another secret in its line '%s', which the ConfigMap would show. Put it in a Secret: auth.password, auth.usersSecret, the ring file, or a file from extraVolumes that config includes" (regexFind `[\w-]+` .)) -}}
+{{- end -}}
+{{- end }}
+
+{{/* The schema admits two values of 1.0's chart, because --reuse-values brings them. */}}
+{{- define "kula.checkOldValues" -}}
+{{- if eq (toString .Values.serverView) "node" -}}
+{{- fail "the value serverView is gone; add the line 'server-view node' to config, and set serverView=null" -}}
 {{- end -}}
 {{- end }}
 

@@ -17,7 +17,6 @@ fullnameOverride: ""
 commonLabels: {}
 image: {repository: kula, tag: latest, pullPolicy: IfNotPresent, pullSecrets: []}
 ringSecret: ""
-recommendedSettings: true
 replicaCount: 3
 config: ""
 eviction: {prefixes: {}, databases: {}}

@@ -16,8 +16,10 @@ SOURCES = [f"127.0.3.{n}" for n in range(1, 31)]
 
 
 def sources(node):
-    """Return a client's address for each master's port."""
-    return {master_of(node, source)[1]: source for source in SOURCES}
+    """Return a client's address for each master's port. The port is None
+    while the node can serve no key, as during an election."""
+    return {(master_of(node, source) or (None, None))[1]: source
+            for source in SOURCES}
 
 
 @pytest.fixture(scope="module")

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "redis/pubsub/hub.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -109,7 +110,8 @@ lose(struct worker *worker, struct bus_link *link)
         if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
             atomic_fetch_add(&worker->node->ring->failures.links_lost, 1);
             if (!link->is_silent)
-                messages_link_reset(worker, link->peer->number);
+                hub_note_reset(worker->node->shared.hub, link->peer->number,
+                               worker->env->now_ms);
             ring_unreachable(worker, link->peer);
         }
     }

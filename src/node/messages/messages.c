@@ -480,12 +480,6 @@ messages_frame(struct worker *worker, struct bus_link *link,
         write_packet(worker, &link->link, &received.ack);
 }
 
-void
-messages_link_reset(struct worker *worker, uint32_t node)
-{
-    hub_note_reset(hub_of(worker), node, worker->env->now_ms);
-}
-
 static bool
 wire_has_room(void *worker, uint32_t node)
 {

@@ -53,8 +53,6 @@ enum store_pace messages_expiry_pace(void *node, uint32_t slot);
 /* ---- events ---- */
 void messages_frame(struct worker *worker, struct bus_link *link,
                     const struct frame *frame);
-/* A link to that node has broken, and was not silent. */
-void messages_link_reset(struct worker *worker, uint32_t node);
 /* Return true while the output of a client with a subscriber waits for its
  * messages to arrive. */
 bool messages_hold_output(struct worker *worker, struct session *session);

@@ -179,6 +179,12 @@ ring_node(const struct ring *ring)
     return ring->node;
 }
 
+int64_t
+ring_setting(const struct ring *ring, enum setting id)
+{
+    return settings_int(ring->node->shared.settings, id);
+}
+
 struct cmd_shared *
 ring_shared(const struct ring *ring)
 {

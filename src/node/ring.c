@@ -191,12 +191,6 @@ ring_session_due(struct worker *worker, struct session *session)
 
 /* ---- state ---- */
 
-int64_t
-ring_setting(const struct ring *ring, enum setting id)
-{
-    return settings_int(ring->node->shared.settings, id);
-}
-
 uint64_t
 ring_key_count(const struct ring *ring)
 {

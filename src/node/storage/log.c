@@ -1,13 +1,6 @@
 /*
  * The node and its log.
  *
- * Replies: with `appendfsync always` a reply leaves when all that was appended
- * before it was made is on disk, whoever wrote it, for it may show that. So a
- * session whose turn has ended with something unsynced is held: its replies
- * stay, and its next commands wait.
- *
- *     NONE --output--> WAITING --synced--> OVER --sent--> NONE, next commands
- *
  * Cleaning (worker 0): while the log is larger than what lives in it allows,
  * its oldest segment is gone through in slices between other work; what is
  * alive is appended again, the rest goes with it. Rescuing: it was damaged, so
@@ -21,7 +14,6 @@
 #include "base/memory.h"
 #include "cluster/replication/host/storage.h"
 #include "coord/coord.h"
-#include "coord/replies.h"
 #include "node/evict.h"
 #include "node/inside.h"
 #include "node/services/colocation/placement_host.h"
@@ -118,76 +110,7 @@ give_up_segments(struct worker *worker, struct log *log)
     return is_free;
 }
 
-/* ---- replies that wait ---- */
-
-static void
-kick(struct worker *worker, struct log *log)
-{
-    const struct node_effects *effects = &worker->node->effects;
-
-    if (log_wants_thread(log) && effects->log_kick != NULL)
-        effects->log_kick(effects->self);
-}
-
-static void
-hold(struct worker *worker, struct session *session, uint64_t position)
-{
-    session->hold = HOLD_WAITING;
-    session->held_until = position;
-    session->held_next = NULL;
-    session->held_prev = worker->held_end;
-    if (worker->held_end != NULL) worker->held_end->held_next = session;
-    if (worker->held_end == NULL) worker->held = session;
-    worker->held_end = session;
-    atomic_fetch_add(&worker->held_count, 1);
-    log_ask_sync(worker->strict_log);
-    if (worker->has_ended_turn) kick(worker, worker->strict_log);
-}
-
-bool
-hold_output(struct worker *worker, struct session *session)
-{
-    struct log *log = worker->strict_log;
-    bool is_fresh = worker->current == session && worker->reply.out.used > 0;
-    bool has_any = is_fresh || session->out.used > session->out_at;
-    uint64_t position;
-
-    if (log == NULL || !has_any || (!is_fresh && !session->is_unsynced))
-        return session->hold == HOLD_WAITING;
-    session->is_unsynced = false;
-    if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
-    position = log_position(log);
-    if (replies_may_send(worker->env, log, position))
-        return session->hold == HOLD_WAITING;
-    /* what came now may show more than what waits, or is just being sent */
-    hold_forget(worker, session);
-    hold(worker, session, position);
-    /* the log's thread may have looked for who waits just before */
-    if (!replies_may_send(worker->env, log, position)) return true;
-    hold_forget(worker, session);
-    return false;
-}
-
-void
-hold_sent(struct session *session)
-{
-    if (session->hold == HOLD_OVER) session->hold = HOLD_NONE;
-}
-
-void
-hold_release(struct worker *worker)
-{
-    struct log *log = worker->strict_log;
-
-    while (worker->held != NULL &&
-           (log == NULL ||
-            replies_may_send(worker->env, log, worker->held->held_until))) {
-        struct session *session = worker->held;
-
-        hold_forget(worker, session);
-        worker_wake(worker, session);
-    }
-}
+/* ---- waking workers ---- */
 
 /* Make a worker take a turn. For any thread. */
 static void
@@ -296,6 +219,9 @@ finish_rewrite(struct worker *worker, struct log *log)
     if (!atomic_load(&worker->node->shared.log_facts.is_on_demand))
         atomic_fetch_add(&worker->node->shared.log_facts.rewrites, 1);
     note_rewrite_end(worker);
+    /* A tick later, the snapshot would have that many more writes. */
+    if (save_state(worker->env->shared) == SAVE_WAITS)
+        (void)save_begin(worker->env->shared, log);
 }
 
 static void
@@ -461,6 +387,40 @@ begin_segment(struct worker *worker, struct log *log)
     upkeep->clean.is_surveying |= id != 0;
 }
 
+static void
+note_rewrite(struct worker *worker)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+
+    if (atomic_exchange(&facts->is_rewriting, true)) return;
+    atomic_store(&facts->rewrite_began_ms, worker->env->now_ms);
+}
+
+static void
+begin_all(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t id = log_rewrite_begin(log);
+
+    if (id == 0) return; /* it is tried again */
+    atomic_store(&worker->node->shared.log_facts.wants_all, false);
+    note_rewrite(worker);
+    begin(worker, LOG_REWRITING);
+    upkeep->rewrite.since = log_place(id, 0);
+    upkeep->rewrite.is_all = true;
+}
+
+/* Return true if the log was opened for a snapshot, and still lacks keys. */
+static bool
+is_filling_snapshot(const struct worker *worker)
+{
+    const struct log_facts *facts = &worker->node->shared.log_facts;
+
+    return facts->is_on_demand && facts->is_partial &&
+           (facts->wants_all ||
+            worker->node->log_upkeep.state == LOG_REWRITING);
+}
+
 /* Something is being written again, or would have to be: writers wait. */
 static bool
 has_upkeep(const struct worker *worker, const struct log *log)
@@ -468,7 +428,7 @@ has_upkeep(const struct worker *worker, const struct log *log)
     const struct upkeep_log *upkeep = &worker->node->log_upkeep;
 
     return worker->index == 0 &&
-           (upkeep->state != LOG_IDLE ||
+           (upkeep->state != LOG_IDLE || is_filling_snapshot(worker) ||
             (UNLIKELY(log_is_behind(log)) && upkeep->is_short));
 }
 
@@ -485,7 +445,9 @@ advance(struct worker *worker, struct log *log, uint64_t bytes)
     if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
         log_force_sync(log); /* with appendfsync no nobody else does */
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
-    } else if (!log_has_room(log, 2 * slice_bytes(log))) {
+    } else if (!log_has_room(log, 2 * (upkeep->state == LOG_CLEANING
+                                           ? slice_bytes(log)
+                                           : SLICE_BYTES))) {
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
     } else if (upkeep->state == LOG_CLEANING) {
         clean_on(worker, log, bytes);
@@ -510,8 +472,13 @@ go_on(struct worker *worker, struct log *log)
 
     if (worker->env->now_ms < upkeep->next_ms) return;
     upkeep->next_ms = worker->env->now_ms + SLICE_EVERY_MS;
-    if (upkeep->state == LOG_IDLE) {
+    if (upkeep->state == LOG_IDLE && is_filling_snapshot(worker)) {
+        begin_all(worker, log);
+    } else if (upkeep->state == LOG_IDLE) {
         begin_segment(worker, log);
+    } else if (log_awaits_rewrite(log)) {
+        upkeep->next_ms = worker->env->now_ms;
+        advance(worker, log, SLICE_BYTES);
     } else if (log_is_behind(log) || upkeep->is_short) {
         advance(worker, log, slice_bytes(log));
     } else {
@@ -629,6 +596,12 @@ log_turn_end(struct worker *worker)
     if (UNLIKELY(store_tier_is_busy(worker->env->shared->store)))
         spill_on(worker, log);
     if (UNLIKELY(has_upkeep(worker, log))) go_on(worker, log);
+    /* A rewrite appends nothing while it frees flushed keys. */
+    if (worker->index == 0)
+        log_pace_writers(log,
+                         is_filling_snapshot(worker) && log_error(log) == 0 &&
+                             !store_is_reclaiming(worker->env->shared->store),
+                         worker->node->log_upkeep.rewrite.bytes);
     if (worker->index == 0 && worker->bus != NULL)
         evict_pace_writes(worker, log, outruns_compaction(worker, log));
     if (worker->bus != NULL) {
@@ -637,7 +610,7 @@ log_turn_end(struct worker *worker)
                      coord_waits_for_log(worker->coord));
     }
     worker->has_ended_turn = true;
-    kick(worker, log);
+    wait_sync_kick(worker, log);
 }
 
 int64_t
@@ -691,15 +664,6 @@ is_worth_cleaning(const struct worker *worker, const struct log_stats *stats)
         return true;
     if (percent == 0 || stats->bytes < (uint64_t)least) return false;
     return stats->bytes >= live + live / 100 * (uint64_t)percent;
-}
-
-static void
-note_rewrite(struct worker *worker)
-{
-    struct log_facts *facts = &worker->node->shared.log_facts;
-
-    if (atomic_exchange(&facts->is_rewriting, true)) return;
-    atomic_store(&facts->rewrite_began_ms, worker->env->now_ms);
 }
 
 /* BGREWRITEAOF: the segments that are there now go, one after the other. */
@@ -780,18 +744,11 @@ choose(struct worker *worker, struct log *log, const struct log_stats *stats)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct log_facts *facts = &worker->node->shared.log_facts;
-    uint64_t id;
 
     if (is_mostly_dead(worker, stats)) atomic_store(&facts->wants_all, true);
     if (atomic_load(&facts->wants_rewrite)) begin_asked(worker, log);
     if (atomic_load(&facts->wants_all) || log_needs_rewrite(log)) {
-        id = log_rewrite_begin(log);
-        if (id == 0) return; /* the next tick */
-        atomic_store(&facts->wants_all, false);
-        note_rewrite(worker);
-        begin(worker, LOG_REWRITING);
-        upkeep->rewrite.since = log_place(id, 0);
-        upkeep->rewrite.is_all = true;
+        begin_all(worker, log);
     } else if (stats->first_id < upkeep->clean_below ||
                is_worth_cleaning(worker, stats) ||
                is_searched(worker, log, stats)) {

@@ -1,5 +1,6 @@
 #include "node/storage/wait_sync.h"
 
+#include "coord/replies.h"
 #include "node/inside.h"
 #include "node/storage/save.h"
 
@@ -99,4 +100,83 @@ wait_sync_turn(struct worker *worker)
         return;
     worker->sync_waits.synced_seen = log_synced(log);
     wait_sync_tick(worker);
+}
+
+/* ---- appendfsync always ---- */
+
+void
+wait_sync_kick(struct worker *worker, struct log *log)
+{
+    const struct node_effects *effects = &worker->node->effects;
+
+    if (log_wants_thread(log) && effects->log_kick != NULL)
+        effects->log_kick(effects->self);
+}
+
+/*
+ * With `appendfsync always` a reply leaves when all that was appended
+ * before it was made is on disk, whoever wrote it, for it may show that. So a
+ * session whose turn has ended with something unsynced is held: its replies
+ * stay, and its next commands wait.
+ *
+ *     NONE --output--> WAITING --synced--> OVER --sent--> NONE, next commands
+ */
+static void
+hold(struct worker *worker, struct session *session, uint64_t position)
+{
+    session->hold = HOLD_WAITING;
+    session->held_until = position;
+    session->held_next = NULL;
+    session->held_prev = worker->held_end;
+    if (worker->held_end != NULL) worker->held_end->held_next = session;
+    if (worker->held_end == NULL) worker->held = session;
+    worker->held_end = session;
+    atomic_fetch_add(&worker->held_count, 1);
+    log_ask_sync(worker->strict_log);
+    if (worker->has_ended_turn) wait_sync_kick(worker, worker->strict_log);
+}
+
+bool
+hold_output(struct worker *worker, struct session *session)
+{
+    struct log *log = worker->strict_log;
+    bool is_fresh = worker->current == session && worker->reply.out.used > 0;
+    bool has_any = is_fresh || session->out.used > session->out_at;
+    uint64_t position;
+
+    if (log == NULL || !has_any || (!is_fresh && !session->is_unsynced))
+        return session->hold == HOLD_WAITING;
+    session->is_unsynced = false;
+    if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
+    position = log_position(log);
+    if (replies_may_send(worker->env, log, position))
+        return session->hold == HOLD_WAITING;
+    /* what came now may show more than what waits, or is just being sent */
+    hold_forget(worker, session);
+    hold(worker, session, position);
+    /* the log's thread may have looked for who waits just before */
+    if (!replies_may_send(worker->env, log, position)) return true;
+    hold_forget(worker, session);
+    return false;
+}
+
+void
+hold_sent(struct session *session)
+{
+    if (session->hold == HOLD_OVER) session->hold = HOLD_NONE;
+}
+
+void
+hold_release(struct worker *worker)
+{
+    struct log *log = worker->strict_log;
+
+    while (worker->held != NULL &&
+           (log == NULL ||
+            replies_may_send(worker->env, log, worker->held->held_until))) {
+        struct session *session = worker->held;
+
+        hold_forget(worker, session);
+        worker_wake(worker, session);
+    }
 }

@@ -1,5 +1,6 @@
 /*
- * wait_sync.h - WAITAOF on a single node.
+ * wait_sync.h - clients that wait for a sync: with WAITAOF on a single node,
+ * or under appendfsync always.
  *
  * The client waits for everything that was logged before the command, whoever
  * wrote it.
@@ -21,5 +22,8 @@ void wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms);
 /* Answer those whose wait is over. */
 void wait_sync_turn(struct worker *worker);
 void wait_sync_tick(struct worker *worker);
+
+/* Wake the log's thread if it has work. */
+void wait_sync_kick(struct worker *worker, struct log *log);
 
 #endif

@@ -42,8 +42,10 @@ enum {
     AHEAD_MOST = 8,    /* where they are used up quickly */
     QUICKLY_MS = 1000, /* one after the other */
     SLOWLY_MS = 10 * 1000,
-    TIDY_MOST = 3, /* segments closed, linked or removed before the next is
-                    * made: more than come, however fast they are filled */
+    TIDY_MOST = 3, /* segments closed or removed before the next is made: more
+                    * than come, however fast they are filled */
+    TIDY_LATE = 2, /* the same without a spare: as many as come */
+    LINKS_MOST = 256, /* beside those; a link is cheap */
 };
 
 enum segment_state { OLD, FULL, CURRENT, SPARE, UNWANTED };
@@ -145,6 +147,8 @@ struct log {
     uint64_t rewrite_from; /* segments below it go when it ends; 0: none */
     uint64_t remove_below, remove_when; /* synced up to there */
     uint64_t link_next, link_below;     /* a snapshot's; 0: none */
+    uint64_t switch_below; /* such a segment ends as soon as there is a spare */
+    bool wants_snapshot;   /* it waits for a spare segment */
 
     struct growth growth;
     struct cleaning clean;
@@ -161,6 +165,7 @@ struct log {
     uint64_t must_sync;   /* whatever the policy */
     bool was_sync;        /* the last task: others first now */
     uint32_t tidied;      /* tasks since a new segment was last thought of */
+    uint32_t linked;      /* the same for a snapshot's tasks */
     uint32_t ahead;       /* so many are made ahead */
     int64_t made_ms;      /* when the last one was begun */
     bool has_failed_make; /* no new segments for now */
@@ -168,7 +173,7 @@ struct log {
     uint64_t freed;       /* bytes: by segments that went, or were cut, since */
     bool is_tight;        /* the next one is made of these */
     bool has_failed_sync; /* the last one */
-    bool is_closing;
+    bool is_closing, is_discarded;
     struct log_stats stats;
 
     _Alignas(64) _Atomic uint64_t published; /* log_position */
@@ -178,8 +183,8 @@ struct log {
     _Atomic uint32_t policy;
     _Atomic int error;
     _Atomic bool is_refusing, wants_thread, makes_room;
-    _Atomic bool refuses_growth;     /* log_may_grow */
-    _Atomic bool waits_for_peer;     /* room.h */
+    _Atomic bool refuses_growth;                    /* log_may_grow */
+    _Atomic bool waits_for_peer, waits_for_rewrite; /* room.h */
     uint64_t wait_bytes, file_bytes; /* log_config; file_bytes() in thread.c */
     _Atomic uint64_t wait_above, write_max; /* room.h */
     _Atomic uint64_t disk_bytes, file_system_bytes;
@@ -247,6 +252,18 @@ log_is_unsynced(const struct segment *segment)
 }
 /* Record that a frame of these slots is not in the log. */
 void log_miss(struct log *log, const uint16_t *slots, uint32_t count);
+
+/* snapshot.c */
+bool log_next_link(const struct log *log, struct log_task *task);
+/* Begin the snapshot that is pending, or fail it if the disk refuses. */
+void log_snapshot_serve(struct log *log);
+void log_snapshot_end(struct log *log, int error);
+/* Return true if a switch fails only because the next segment is late. */
+static inline bool
+log_expects_spare(const struct log *log)
+{
+    return log->current != NULL && log_error(log) == 0;
+}
 
 /* growth.c */
 void log_growth_init(struct log *log, const struct log_config *config);

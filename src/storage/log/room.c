@@ -41,6 +41,24 @@ log_has_enough_ahead(const struct log *log)
     return count >= (is_nearly_full(log) ? AHEAD_LEAST : log->ahead);
 }
 
+enum log_room
+log_room_to_clean(struct log *log)
+{
+    enum log_room room = LOG_ROOM_SOON;
+
+    lock_take(&log->lock);
+    /* Writers that outrun a large disk never leave enough ahead. */
+    if (log_has_enough_ahead(log) ||
+        (log_error(log) == 0 && log->wait_bytes == 0 && !is_nearly_full(log))) {
+        room = LOG_ROOM_NOW;
+    } else if (log->has_failed_make) {
+        room = LOG_ROOM_NONE;
+    }
+    lock_drop(&log->lock);
+    if (room == LOG_ROOM_SOON) atomic_store(&log->wants_thread, true);
+    return room;
+}
+
 /* In the present segment, those made ahead, and the next if others have made
  * room for it: by going, or behind their last frame when they are closed. */
 static uint64_t
@@ -159,7 +177,26 @@ bool
 log_delays_writes(const struct log *log)
 {
     return log_is_behind(log) ||
-           atomic_load_explicit(&log->waits_for_peer, memory_order_relaxed);
+           atomic_load_explicit(&log->waits_for_peer, memory_order_relaxed) ||
+           log_awaits_rewrite(log);
+}
+
+void
+log_pace_writers(struct log *log, bool is_rewriting, uint64_t rewritten)
+{
+    enum { LEAD = 2, SLACK_BYTES = 8 * 1024 * 1024 };
+    uint64_t allowed = rewritten + rewritten / LEAD + SLACK_BYTES;
+
+    atomic_store_explicit(&log->waits_for_rewrite,
+                          is_rewriting &&
+                              log_position(log) - log->began_at > allowed,
+                          memory_order_relaxed);
+}
+
+bool
+log_awaits_rewrite(const struct log *log)
+{
+    return atomic_load_explicit(&log->waits_for_rewrite, memory_order_relaxed);
 }
 
 void
@@ -270,6 +307,14 @@ bool
 log_refuses_save(const struct log *log)
 {
     return atomic_load(&log->refuses_save);
+}
+
+void
+log_discard(struct log *log)
+{
+    lock_take(&log->lock);
+    log->is_discarded = true;
+    lock_drop(&log->lock);
 }
 
 void

@@ -9,6 +9,11 @@
 void log_wait_for_peer(struct log *log, bool is_waiting);
 /* Return true if clients' writes must wait, for this log or for a peer's. */
 bool log_delays_writes(const struct log *log);
+/* For a log that is opened to take a snapshot. While its rewrite runs, writers
+ * wait whenever they have appended more than half of the `rewritten` bytes.
+ * That bounds the snapshot's size and duration. Call it in each turn. */
+void log_pace_writers(struct log *log, bool is_rewriting, uint64_t rewritten);
+bool log_awaits_rewrite(const struct log *log);
 /* Return true while a writer that cannot stop at once should pause: the next
  * segment is being made, or too much is unsynced. No compaction is awaited. */
 bool log_is_pressed(struct log *log);
@@ -52,6 +57,10 @@ struct snapshot_space log_snapshot_space(const struct log *log);
 /* Whether a new snapshot would leave the log too little of the disk. */
 void log_set_refuses_save(struct log *log, bool refuses);
 bool log_refuses_save(const struct log *log);
+
+/* The log is about to be closed and deleted, so what is unsynced need not be
+ * written. Nobody may append any more. */
+void log_discard(struct log *log);
 
 /* Call it when a backup has linked the closed segments, and when it ends. */
 void log_note_backup(struct log *log, bool has_links);

@@ -342,26 +342,6 @@ next_close(const struct log *log, struct log_task *task)
     return false;
 }
 
-static bool
-next_link(const struct log *log, struct log_task *task)
-{
-    uint32_t i;
-
-    if (log->link_below == 0) return false;
-    for (i = log_find(log, log->link_next); i < log->count; i++) {
-        const struct segment *segment = log->segments[i];
-
-        if (segment->id >= log->link_below) break;
-        if (segment->state != OLD) return false; /* not yet closed */
-        task->kind = LOG_TASK_LINK;
-        task->id = segment->id;
-        task->from = log->segments[0]->id; /* none goes meanwhile */
-        return true;
-    }
-    task->kind = LOG_TASK_PUBLISH;
-    return true;
-}
-
 /* What is in the newer ones instead has to be there for good. */
 static bool
 next_remove(const struct log *log, int64_t now_ms, struct log_task *task)
@@ -398,7 +378,7 @@ static bool
 next_to_tidy(struct log *log, int64_t now_ms, struct log_task *task)
 {
     return next_close(log, task) || log_next_clean(log, task) ||
-           next_link(log, task) || next_remove(log, now_ms, task);
+           log_next_link(log, task) || next_remove(log, now_ms, task);
 }
 
 /* New segments first, but not all the time, however fast they are filled. */
@@ -410,12 +390,16 @@ next_but_sync(struct log *log, int64_t now_ms, struct log_task *task)
                next_to_tidy(log, now_ms, task);
     }
     if (next_touch(log, task)) return true;
-    if (log->tidied < (log_spare(log) != NULL ? TIDY_MOST : 1) &&
+    if (log->linked < LINKS_MOST && log_next_link(log, task)) {
+        log->linked++;
+        return true;
+    }
+    if (log->tidied < (log_spare(log) != NULL ? TIDY_MOST : TIDY_LATE) &&
         next_to_tidy(log, now_ms, task)) {
         log->tidied++;
         return true;
     }
-    log->tidied = 0;
+    log->tidied = log->linked = 0;
     return next_make(log, now_ms, task) || next_to_tidy(log, now_ms, task);
 }
 
@@ -463,6 +447,15 @@ retry_write(struct log *log, int64_t now_ms, struct log_task *task)
     wake_at(task, log->write_ms);
 }
 
+static void
+drop_unsynced(struct log *log)
+{
+    if (log->link_below != 0) return; /* the snapshot may need them */
+    for (uint32_t i = log->closed.count; i < log->count; i++) {
+        if (log->segments[i]->state == FULL) log->segments[i]->state = UNWANTED;
+    }
+}
+
 void
 log_next(struct log *log, int64_t now_ms, struct log_task *task)
 {
@@ -481,6 +474,8 @@ log_next(struct log *log, int64_t now_ms, struct log_task *task)
         log->large_error = 0; /* it may be tried again */
     if (log->write_error != 0) retry_write(log, now_ms, task);
     if (log->order.is_due) (void)log_order_catch_up(log);
+    log_snapshot_serve(log);
+    if (log->is_discarded && log->is_closing) drop_unsynced(log);
     is_found =
         log->was_sync
             ? next_but_sync(log, now_ms, task) || next_sync(log, now_ms, task)
@@ -564,15 +559,9 @@ made(struct log *log, const struct log_task *task, int error, int64_t now_ms)
         segment->touched = TOUCH_BYTES;
     if (log->wanted + LOG_HEAD_BYTES + LOG_FRAME_BYTES <= segment->size)
         log->wanted = 0;
-    if (log->current == NULL) (void)log_switch(log, 0);
-}
-
-static void
-end_snapshot(struct log *log, int error)
-{
-    log->link_below = log->link_next = 0;
-    log->stats.snapshots += error == 0;
-    log->stats.snapshot_error = error;
+    if (log->current == NULL || log->current->id < log->switch_below)
+        (void)log_switch(log, 0);
+    log_snapshot_serve(log);
 }
 
 /* What the kernel could not save it may have dropped: nothing from there on
@@ -595,7 +584,7 @@ lost(struct log *log, struct segment *segment, int error, int64_t now_ms)
     log->stats.is_rewriting = false;
     log->rest_ms = now_ms + LOG_REST_MS;
     log->sync_ms = now_ms + LOG_RETRY_MS;
-    if (segment->id < log->link_below) end_snapshot(log, error);
+    if (segment->id < log->link_below) log_snapshot_end(log, error);
     if (segment->state == CURRENT) (void)log_switch(log, 0);
 }
 
@@ -690,9 +679,9 @@ log_done(struct log *log, const struct log_task *task, int error,
     case LOG_TASK_FORGET: log_done_clean(log, task, error); break;
     case LOG_TASK_LINK:
         log->link_next = task->id + 1;
-        if (error != 0) end_snapshot(log, error);
+        if (error != 0) log_snapshot_end(log, error);
         break;
-    case LOG_TASK_PUBLISH: end_snapshot(log, error); break;
+    case LOG_TASK_PUBLISH: log_snapshot_end(log, error); break;
     case LOG_TASK_WAIT:
     case LOG_TASK_TOUCH:
     case LOG_TASK_DONE: break;
@@ -743,6 +732,18 @@ take_slot(struct log *log)
     return slot;
 }
 
+/* Waiting writers leave a part of the current segment. On a full disk that may
+ * be all there is. */
+static bool
+has_room_for_missed(const struct log *log)
+{
+    const struct segment *current = log->current;
+
+    return log_spare(log) != NULL || log->has_failed_make ||
+           (current != NULL && current->size - current->used >
+                                   log->segment_bytes / LATE_SHARE / 2);
+}
+
 uint32_t
 log_take_missed(struct log *log)
 {
@@ -750,9 +751,8 @@ log_take_missed(struct log *log)
 
     lock_take(&log->lock);
     if (log->missed_count > 0) {
-        /* on a full disk there may be room for it in the present segment */
         if (log->wanted == 0 && log->write_error == 0 &&
-            (log_spare(log) != NULL || log->has_failed_make))
+            has_room_for_missed(log))
             slot = take_slot(log);
     } else if (log_is_missing(log) && log->write_error == 0 &&
                log->order.debts == 0) {
@@ -764,15 +764,28 @@ log_take_missed(struct log *log)
     return slot;
 }
 
+/* Return a number above the current segment's, which no later one is below; or
+ * 0. Without a spare, the switch is left to made(), where no writer can take
+ * the new segment first. */
+static uint64_t
+switch_soon(struct log *log)
+{
+    if (log_switch(log, 0)) return log->current->id;
+    if (!log_expects_spare(log)) return 0;
+    log->switch_below = log->current->id + 1;
+    return log->switch_below;
+}
+
 uint64_t
 log_rewrite_begin(struct log *log)
 {
     uint64_t from = 0;
 
     lock_take(&log->lock);
-    if (log->rewrite_next == 0 && log->missed_count == 0 && log_switch(log, 0))
-        log->rewrite_next = log->current->id;
+    if (log->rewrite_next == 0 && log->missed_count == 0)
+        log->rewrite_next = switch_soon(log);
     if (log->rewrite_next != 0 && log->missed_count == 0 &&
+        log->current != NULL && log->current->id >= log->rewrite_next &&
         is_tried_below(log, log->rewrite_next)) {
         from = log->rewrite_from = log->rewrite_next;
         log->rewrite_next = 0;
@@ -805,10 +818,10 @@ log_rewrite_end(struct log *log)
 uint64_t
 log_switch_segment(struct log *log)
 {
-    uint64_t id = 0;
+    uint64_t id;
 
     lock_take(&log->lock);
-    if (log_switch(log, 0)) id = log->current->id;
+    id = switch_soon(log);
     lock_drop(&log->lock);
     return id;
 }
@@ -838,22 +851,6 @@ log_room_for(struct log *log, uint64_t payload_bytes)
     if (room == LOG_ROOM_SOON) atomic_store(&log->makes_room, true);
     lock_drop(&log->lock);
     if (room != LOG_ROOM_NOW) atomic_store(&log->wants_thread, true);
-    return room;
-}
-
-enum log_room
-log_room_to_clean(struct log *log)
-{
-    enum log_room room = LOG_ROOM_SOON;
-
-    lock_take(&log->lock);
-    if (log_has_enough_ahead(log)) {
-        room = LOG_ROOM_NOW;
-    } else if (log->has_failed_make) {
-        room = LOG_ROOM_NONE;
-    }
-    lock_drop(&log->lock);
-    if (room == LOG_ROOM_SOON) atomic_store(&log->wants_thread, true);
     return room;
 }
 
@@ -918,22 +915,6 @@ log_needs_rewrite(struct log *log)
     return needs;
 }
 
-int
-log_snapshot(struct log *log)
-{
-    int err = ERR_STATE;
-
-    lock_take(&log->lock);
-    if (log->link_below == 0 && log->missed_hold.from == UINT64_MAX &&
-        log->lost_hold.from == UINT64_MAX && log_switch(log, 0)) {
-        log->link_next = log->segments[0]->id;
-        log->link_below = log->current->id;
-        err = ERR_OK;
-    }
-    lock_drop(&log->lock);
-    return err;
-}
-
 void
 log_close(struct log *log)
 {
@@ -962,6 +943,6 @@ log_stats(struct log *log, struct log_stats *stats)
     stats->unsynced = log->position - reached(log);
     stats->is_cleaning = log->clean.id != 0 && !log->clean.is_over;
     stats->is_removing = stats->first_id < log->remove_below;
-    stats->is_snapshotting = log->link_below != 0;
+    stats->is_snapshotting = log->link_below != 0 || log->wants_snapshot;
     lock_drop(&log->lock);
 }

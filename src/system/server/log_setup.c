@@ -13,6 +13,7 @@
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "redis/command/server/info/info.h"
+#include "storage/log/room.h"
 #include "storage/persist/set_recovery.h"
 #include "system/os/disk/file_memory.h"
 #include "system/os/disk/log_space.h"
@@ -272,6 +273,7 @@ log_setup_close(struct log_setup *setup)
 
     if (setup->log != NULL) {
         node_set_log(setup->node, NULL, false);
+        if (setup->temporary != NULL) log_discard(setup->log);
         log_disk_stop(log_setup_disk(setup));
         atomic_store(&setup->kicked, NULL);
         setup->next_id = log_next_id(setup->log);

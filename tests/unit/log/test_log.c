@@ -838,7 +838,6 @@ CASE(log, a_snapshot_is_the_log_of_that_moment)
     (void)say(&world, 1, SEGMENT / 2);
     (void)say(&world, 2, SEGMENT / 2);
     (void)say(&world, 3, SEGMENT / 2);
-    cr_expect(log_snapshot(world.log) == ERR_STATE); /* no room to begin */
     (void)work(&world);
     cr_assert(log_snapshot(world.log) == ERR_OK);
     cr_expect(log_snapshot(world.log) == ERR_STATE);
@@ -856,6 +855,79 @@ CASE(log, a_snapshot_is_the_log_of_that_moment)
     log_stats(world.log, &stats);
     cr_expect(stats.snapshots == 1 && stats.snapshot_error == EMLINK);
     cr_expect(not(stats.is_snapshotting));
+    drop_world(&world);
+}
+
+/* Run one task. The writers then take all the space that they may. */
+static void
+outrun_disk(struct world *world)
+{
+    struct log_task task = next(world);
+
+    done(world, &task);
+    while (!log_is_behind(world->log) || log_spare(world->log) != NULL)
+        (void)say(world, 1, SEGMENT / 8);
+}
+
+CASE(log, a_snapshot_and_a_rewrite_begin_though_writers_take_each_spare)
+{
+    struct world world = make_world(LOG_SYNC_NO);
+    struct log_stats stats;
+    uint64_t from = 0;
+
+    for (uint32_t i = 0; i < 200; i++)
+        outrun_disk(&world);
+    cr_assert(log_snapshot(world.log) == ERR_OK);
+    cr_expect(log_snapshot(world.log) == ERR_STATE);
+    cr_expect(log_room_to_clean(world.log) == LOG_ROOM_NOW);
+    for (uint32_t i = 0; i < 200; i++) {
+        if (from == 0) from = log_rewrite_begin(world.log);
+        outrun_disk(&world);
+    }
+    log_stats(world.log, &stats);
+    cr_expect(from != 0 && stats.snapshots == 1 && stats.missed == 0);
+    drop_world(&world);
+}
+
+CASE(log, a_snapshot_that_waits_for_a_spare_fails_if_the_disk_is_full)
+{
+    struct world world = make_world(LOG_SYNC_NO);
+    struct log_stats stats;
+
+    outrun_disk(&world);
+    cr_assert(log_snapshot(world.log) == ERR_OK);
+    world.disk->errors[LOG_TASK_MAKE] = ENOSPC;
+    (void)work(&world);
+    log_stats(world.log, &stats);
+    cr_expect(not(stats.is_snapshotting));
+    cr_expect(stats.snapshots == 0 && stats.snapshot_error == ENOSPC);
+    drop_world(&world);
+}
+
+CASE(log, writers_wait_while_they_are_ahead_of_a_snapshots_rewrite)
+{
+    struct world world = make_growing_world();
+
+    write_mebibytes(&world, 9, 1);
+    log_pace_writers(world.log, true, 0);
+    cr_expect(log_delays_writes(world.log));
+    log_pace_writers(world.log, true, MIB);
+    cr_expect(not(log_delays_writes(world.log)));
+    log_pace_writers(world.log, false, 0);
+    cr_expect(not(log_delays_writes(world.log)));
+    drop_world(&world);
+}
+
+CASE(log, a_discarded_log_closes_without_a_sync)
+{
+    struct world world = make_world(LOG_SYNC_NO);
+
+    (void)say(&world, 1, SEGMENT / 2);
+    (void)say(&world, 2, SEGMENT / 2);
+    log_discard(world.log);
+    log_close(world.log);
+    cr_expect(work(&world) == INT64_MAX);
+    cr_expect(world.disk->done[LOG_TASK_SYNC] == 0 && world.disk->count == 0);
     drop_world(&world);
 }
 

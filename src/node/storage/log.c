@@ -6,7 +6,8 @@
  * alive is appended again, the rest goes with it. Rescuing: it was damaged, so
  * all entries are looked at for those that have their place there. Rewriting:
  * all entries are appended again, for a log that has just been opened, or has
- * lost something.
+ * lost something. Walking replaces cleaning where the disk has space: it is a
+ * rewrite of only the entries in the oldest segments, which then go unread.
  */
 #include "node/storage/log.h"
 
@@ -22,6 +23,7 @@
 #include "redis/command/server/info/info.h"
 #include "redis/command/server/save.h"
 #include "storage/log/room.h"
+#include "storage/log/walk.h"
 #include "storage/persist/journal.h"
 #include "storage/persist/nominees.h"
 #include "storage/persist/thinning.h"
@@ -89,17 +91,18 @@ static bool
 give_up_segments(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    bool is_all = upkeep->state == LOG_REWRITING, is_free;
+    bool is_rewrite = upkeep->state == LOG_REWRITING, is_free;
     uint64_t id = max_u64(upkeep->clean.thinned_id, log_first(log) >> 32);
 
     if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
         sets_note_lost_values(sets_of(worker->node), time_of(worker));
-    if (is_all && sets_of(worker->node) != NULL)
+    if (upkeep->rewrite.is_all && sets_of(worker->node) != NULL)
         sets_note_log_filled(sets_of(worker->node), log, time_of(worker));
-    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32 : id + 1);
+    is_free =
+        hold_sets(worker, is_rewrite ? upkeep->rewrite.since >> 32 : id + 1);
     if (!is_free) {
         upkeep->next_ms += ROOM_EVERY_MS;
-    } else if (is_all) {
+    } else if (is_rewrite) {
         log_rewrite_end(log);
     } else if (upkeep->clean.thinned_id != 0) {
         log_thin_end(log);
@@ -215,6 +218,7 @@ finish_rewrite(struct worker *worker, struct log *log)
     if (upkeep->rewrite.lost > 0) tell_lost(worker, upkeep->rewrite.lost);
     log_count_rewritten(log, upkeep->rewrite.bytes);
     upkeep->state = LOG_IDLE;
+    if (!upkeep->rewrite.is_all) return; /* a walk */
     atomic_store(&worker->node->shared.log_facts.is_partial, false);
     if (!atomic_load(&worker->node->shared.log_facts.is_on_demand))
         atomic_fetch_add(&worker->node->shared.log_facts.rewrites, 1);
@@ -440,6 +444,12 @@ advance(struct worker *worker, struct log *log, uint64_t bytes)
     const struct cmd_env *env = worker->env;
     struct log_stats stats;
 
+    if (upkeep->state == LOG_REWRITING && !upkeep->rewrite.is_all &&
+        (upkeep->is_short || !log_may_walk(log))) {
+        log_walk_cancel(log); /* cleaning frees space sooner */
+        upkeep->state = LOG_IDLE;
+        return;
+    }
     if (log_is_congested(log)) return;
     log_stats(log, &stats); /* log_synced() stands still after a failed sync */
     if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
@@ -706,6 +716,29 @@ is_searched(struct worker *worker, struct log *log,
     return stats->first_id <= upkeep->search_until;
 }
 
+/* Most keys in the newest segments will be overwritten before the next walk,
+ * so those stay. BGREWRITEAOF takes all. A disk tier's values would have to be
+ * read one by one. */
+static bool
+begin_walk(struct worker *worker, struct log *log,
+           const struct log_stats *stats)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    const struct cmd_shared *shared = &worker->node->shared;
+    uint64_t live, id;
+
+    if (upkeep->is_short || shared->is_loading ||
+        disk_limit_capacity(shared->settings) > 0)
+        return false;
+    live = live_bytes(worker);
+    id = log_walk_begin(
+        log, live, stats->first_id < upkeep->clean_below ? 0 : live + live / 4);
+    if (id == 0) return false;
+    begin(worker, LOG_REWRITING);
+    upkeep->rewrite.since = log_place(id, 0);
+    return true;
+}
+
 static void
 begin_cleaning(struct worker *worker, struct log *log,
                const struct log_stats *stats)
@@ -752,7 +785,7 @@ choose(struct worker *worker, struct log *log, const struct log_stats *stats)
     } else if (stats->first_id < upkeep->clean_below ||
                is_worth_cleaning(worker, stats) ||
                is_searched(worker, log, stats)) {
-        begin_cleaning(worker, log, stats);
+        if (!begin_walk(worker, log, stats)) begin_cleaning(worker, log, stats);
     } else if (atomic_load(&facts->is_rewriting)) {
         atomic_fetch_add(&facts->rewrites, 1);
         note_rewrite_end(worker);

@@ -54,16 +54,6 @@ take_rate(struct log *log, int64_t now_ms)
     return written * LASTS_MS / elapsed_ms;
 }
 
-/* The last segment may have been made long ago. */
-static uint64_t
-free_bytes(const struct log *log)
-{
-    uint64_t disk = atomic_load(&log->disk_bytes);
-
-    if (disk == 0) return log->disk_free;
-    return min_u64(log->disk_free, disk - min_u64(disk, log->file_bytes));
-}
-
 uint64_t
 log_growth_plan(struct log *log, uint64_t bytes, int64_t now_ms)
 {
@@ -78,7 +68,7 @@ log_growth_plan(struct log *log, uint64_t bytes, int64_t now_ms)
     if (bytes > log->segment_bytes) needed = max_u64(needed, 2 * bytes);
     grown = size_for(log, needed);
     while (grown > log->segment_bytes &&
-           grown > free_bytes(log) / FREE_SEGMENTS)
+           grown > log_free_bytes(log) / FREE_SEGMENTS)
         grown /= 2;
     if (grown <= log->segment_bytes || grown < bytes) return bytes;
     growth->planned_bytes = (uint32_t)grown;

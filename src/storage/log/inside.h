@@ -202,6 +202,8 @@ void log_done_clean(struct log *log, const struct log_task *task, int error);
 /* The first of the segments made ahead, or NULL. */
 struct segment *log_spare(const struct log *log);
 struct segment *log_add_segment(struct log *log, uint64_t id);
+/* The used bytes of all segments. */
+uint64_t log_all_bytes(const struct log *log);
 /* Extend `closed` over the OLD segments that follow it. */
 void log_count_closed(struct log *log);
 /* Return the index of the first segment whose number is at least `id`. */
@@ -296,6 +298,8 @@ void log_order_before_sync(struct log *log);
  * while the disk fails to keep them. */
 void log_judge(struct log *log);
 bool log_has_enough_ahead(const struct log *log);
+/* The free space on the disk; UINT64_MAX if unknown. */
+uint64_t log_free_bytes(const struct log *log);
 
 /* Something was missed, and is not all written again. */
 static inline bool

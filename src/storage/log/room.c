@@ -17,6 +17,16 @@
 
 enum { NEAR_SEGMENTS = 4 }; /* with room for fewer the disk is nearly full */
 
+/* The last segment may have been made long ago. */
+uint64_t
+log_free_bytes(const struct log *log)
+{
+    uint64_t disk = atomic_load(&log->disk_bytes);
+
+    if (disk == 0) return log->disk_free;
+    return min_u64(log->disk_free, disk - min_u64(disk, log->file_bytes));
+}
+
 static bool
 is_nearly_full(const struct log *log)
 {

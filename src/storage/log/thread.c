@@ -63,8 +63,8 @@ bytes_from(const struct log *log, uint32_t at)
     return bytes;
 }
 
-static uint64_t
-all_bytes(const struct log *log)
+uint64_t
+log_all_bytes(const struct log *log)
 {
     return log->closed.used + bytes_from(log, log->closed.count);
 }
@@ -624,7 +624,7 @@ removed(struct log *log, uint32_t at, int error, int64_t now_ms)
     }
     free_some(log, segment->size);
     take_out(log, at);
-    log->stats.base_bytes = all_bytes(log);
+    log->stats.base_bytes = log_all_bytes(log);
 }
 
 /* A large segment counts in full only once it is used. Otherwise its writer
@@ -937,7 +937,7 @@ log_stats(struct log *log, struct log_stats *stats)
     *stats = log->stats;
     stats->segments = log->count;
     stats->first_id = log->count > 0 ? log->segments[0]->id : log->next_id;
-    stats->bytes = all_bytes(log);
+    stats->bytes = log_all_bytes(log);
     stats->file_bytes = log->file_bytes;
     stats->appended = log->position - log->began_at;
     stats->unsynced = log->position - reached(log);

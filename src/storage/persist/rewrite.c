@@ -22,6 +22,7 @@ enum {
     NAMES_MOST = 64 * 1024, /* approximate limit for one NAMES frame */
     ENTRIES_AT_ONCE = 8,    /* entries written between checks of the budget */
     TAGS = 0x10000,         /* distinct tags in a table */
+    SLOT_BYTES = 64,        /* what visiting a slot costs, even an empty one */
     WAITS_MOST = 10,        /* retries for values that cannot be read */
 };
 
@@ -227,6 +228,7 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
         rewrite->from = 0;
         rewrite->has_facts = false;
         rewrite->slot++;
+        bytes -= min_u64(bytes, SLOT_BYTES);
         is_done = rewrite->is_alone || rewrite->slot == store->slot_count;
     }
     rewrite->bytes += writer.bytes;

@@ -172,6 +172,61 @@ CASE(log_stories, a_segment_that_cannot_be_opened_is_cleaned_later)
     sim_free(sim);
 }
 
+static const struct sim_log LARGE_SEGMENTS = {
+    .policy = LOG_SYNC_ALWAYS, .segment_bytes = 1024 * 1024, .task_most_ms = 3};
+
+/* Leave 3 MB of dead frames behind a few keys that are not written again. */
+static struct sim *
+start_with_dead_frames(void)
+{
+    struct sim *sim =
+        sim_new(&(struct sim_config){.seed = 7, .log = &LARGE_SEGMENTS});
+
+    SAYS(sim, 0, "MSET cold 1 removed 2", "+OK\r\n");
+    SAYS(sim, 0, "RPUSH list a b", ":2\r\n");
+    for (uint32_t i = 0; i < 42; i++)
+        fill(sim, 0, 'a');
+    SAYS(sim, 0, "DEL removed", ":1\r\n");
+    return sim;
+}
+
+static void
+check_compacted(struct sim *sim, uint64_t first)
+{
+    (void)sim_run_for(sim, 3000);
+    cr_expect(sim_disk(sim, 0)->files[0].id >= first + 3);
+    restart(sim, 0, true);
+    SAYS(sim, 0, "MGET cold removed", "*2\r\n$1\r\n1\r\n$-1\r\n");
+    SAYS(sim, 0, "LLEN list", ":2\r\n");
+    SAYS(sim, 0, "DBSIZE", ":22\r\n");
+    sim_free(sim);
+}
+
+CASE(log_stories, compaction_does_not_read_dead_frames)
+{
+    struct sim *sim = start_with_dead_frames();
+    uint64_t first = sim_disk(sim, 0)->files[0].id;
+
+    SAYS(sim, 0, "CONFIG SET auto-aof-rewrite-min-size 2mb", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    cr_expect(sim_disk(sim, 0)->done[LOG_TASK_READ] == 0);
+    check_compacted(sim, first);
+}
+
+CASE(log_stories, a_small_disk_is_compacted_one_segment_at_a_time)
+{
+    struct sim *sim = start_with_dead_frames();
+    uint64_t first = sim_disk(sim, 0)->files[0].id;
+
+    sim_disk(sim, 0)->room_bytes = 10 * 1024 * 1024;
+    for (uint32_t i = 0; i < 14; i++) /* a new segment shows the free space */
+        fill(sim, 0, 'a');
+    SAYS(sim, 0, "CONFIG SET auto-aof-rewrite-min-size 1mb", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    cr_expect(sim_disk(sim, 0)->done[LOG_TASK_READ] > 0);
+    check_compacted(sim, first);
+}
+
 /* Which of the large keys are there. */
 static uint32_t
 count_large(struct sim *sim, bool is_there[100])

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "storage/log/inside.h"
 #include "storage/log/room.h"
+#include "storage/log/walk.h"
 #include "support/case.h"
 #include "support/disk.h"
 
@@ -829,6 +830,25 @@ CASE(log, a_closed_log_lets_go_of_the_segment_that_was_being_cleaned)
 }
 
 /* ---- snapshots ---- */
+
+CASE(log, a_walk_must_be_worth_its_cost_and_ends_when_the_disk_fills)
+{
+    struct world world = make_growing_world();
+    uint64_t first = log_first(world.log);
+
+    write_mebibytes(&world, 7, 10 * 1000); /* two closed segments */
+    cr_expect(log_walk_begin(world.log, 20 * MIB, 0) == 0);
+    cr_expect(log_walk_begin(world.log, MIB, 5 * MIB) == (first >> 32) + 1);
+    cr_expect(log_may_walk(world.log));
+    world.disk->errors[LOG_TASK_MAKE] = ENOSPC;
+    write_mebibytes(&world, 3, 10 * 1000);
+    cr_expect(not(log_may_walk(world.log)));
+    log_walk_cancel(world.log);
+    log_rewrite_end(world.log);
+    (void)work(&world);
+    cr_expect(log_first(world.log) == first);
+    drop_world(&world);
+}
 
 CASE(log, a_snapshot_is_the_log_of_that_moment)
 {

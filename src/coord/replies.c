@@ -37,7 +37,8 @@ stops_on_error(const struct cmd_env *env)
 
 /* Replies made after a failed append acknowledge no write of this node. A full
  * log that has missed a frame syncs nothing until space is freed. A member need
- * not wait for that: its replica sets count only the copies that are synced. */
+ * not wait for that: its replica sets count only the copies that are synced.
+ * Nor does a node that was told to go on without its disk. */
 bool
 replies_may_send(const struct cmd_env *env, struct log *log, uint64_t position)
 {
@@ -45,7 +46,10 @@ replies_may_send(const struct cmd_env *env, struct log *log, uint64_t position)
 
     return position <= synced ||
            (log_failed_at(log) <= synced && stops_on_error(env)) ||
-           (!log_may_write(log) && env->router != NULL && log_has_missed(log));
+           (!log_may_write(log) && env->router != NULL &&
+            log_has_missed(log)) ||
+           (log_error(log) != 0 && !stops_on_error(env) &&
+            (log_has_missed(log) || log_has_lost(log)));
 }
 
 void

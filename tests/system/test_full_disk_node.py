@@ -119,3 +119,25 @@ def test_a_ring_of_full_disks_refuses_writes_and_stays_ready(make_ring, count):
             assert int(client.get("kept")) == 1
             assert client.pipeline().delete("absent").execute() == [0]
             assert node.ctl("ready").returncode == 0
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("policy", ["everysec", "always"])
+def test_a_ring_that_may_go_on_loses_nothing_in_a_restart(make_ring, policy):
+    ring = make_ring(3, "--appendonly", "yes", "--appendfsync", policy,
+                     "--stop-writes-on-bgsave-error", "no")
+    with small_disks(ring, 32):
+        ring.start()
+        for node in ring:
+            leave_free(node, 0)
+        client = ring[0].client()
+        for _ in range(10):
+            assert write_some(client) == [True] * 200
+        for node in ring:
+            wait_for(lambda: "going on without the commit log" in node.log())
+        ring[1].kill()
+        os.remove(ring[1].dir / "other")
+        ring[1].start()
+        wait_for(lambda: "damaged or out of date" in ring[1].log())
+        wait_for(lambda: ring[1].call("DBSIZE") == 2000)
+        assert write_some(client) == [True] * 200

@@ -550,7 +550,7 @@ pass_on_disk(const struct worker *worker, const struct log *full_log)
 /* In a ring others are to execute the writes of a node whose disk is full, and
  * its copies stay as they are. */
 static void
-note_disk(struct worker *worker, const struct log *log)
+note_disk(struct worker *worker, struct log *log)
 {
     struct ring *ring = worker->node->ring;
     bool is_asked =
@@ -559,6 +559,9 @@ note_disk(struct worker *worker, const struct log *log)
     bool is_hindered = is_asked && (!log_may_write(log) || !log_may_grow(log));
 
     if (ring->sets != NULL) pass_on_disk(worker, is_hindered ? log : NULL);
+    if (log != NULL && UNLIKELY(log_error(log) != 0) && !is_asked &&
+        ring->sets != NULL)
+        sets_waive_log(ring->sets, log, time_of(worker));
     if (LIKELY(ring->is_hindered == is_hindered)) return;
     ring->is_hindered = is_hindered;
     ring_enter(worker);

@@ -352,8 +352,9 @@ ring_setup_save(struct ring_setup *setup, enum node_file file,
     lock_take(&setup->save_locks[file]);
     err = small_file_save(setup->dir_fd, file_names[file], bytes, why);
     /* a full disk must not make a promise forgotten: a lock could be granted
-     * twice */
-    if (err != ERR_OK && file == NODE_FILE_CEILING)
+     * twice, or an outdated log be trusted */
+    if (err != ERR_OK && bytes.size == sizeof(struct stamp) &&
+        (file == NODE_FILE_CEILING || file == NODE_FILE_STOPPED))
         err = small_file_overwrite(setup->dir_fd, file_names[file], bytes,
                                    ignored);
     if (err != ERR_OK && !setup->cannot_save[file]) {

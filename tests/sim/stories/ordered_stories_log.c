@@ -181,6 +181,77 @@ CASE(ordered_log, full_disks_acknowledge_only_what_they_have_stored)
     end();
 }
 
+static void
+set_disks(int error)
+{
+    for (uint32_t node = 0; node < world.nodes; node++)
+        sim_disk(world.sim, node)->errors[LOG_TASK_MAKE] = error;
+}
+
+static struct sim *
+start_without_space(enum log_policy policy)
+{
+    struct sim *sim = start(3, policy);
+
+    sim_set_setting(sim, SETTING_STOP_WRITES_ON_BGSAVE_ERROR, "no");
+    set_disks(ENOSPC);
+    cr_assert(fill(leader(), 400) == 400);
+    return sim;
+}
+
+/* Only the restarted copy and the primary took the last write. If that copy
+ * passed for intact, it could elect the third, which lacks the write. */
+static void
+restart_a_waived_copy(enum log_policy policy)
+{
+    struct sim *sim = start_without_space(policy);
+    uint32_t primary = leader(), a = (primary + 1) % 3, b = (primary + 2) % 3;
+
+    sim_crash(sim, b, false);
+    SAYS(sim, primary, "INCR n", ":1\r\n");
+    sim_crash(sim, a, false);
+    sim_pause(sim, primary, sim_now_ms(sim) + 10 * 1000);
+    sim_start(sim, a);
+    sim_start(sim, b);
+    (void)sim_run_for(sim, 6000);
+    cr_assert(status_at(a)->led == 0 && status_at(b)->led == 0);
+    (void)sim_run_for(sim, 10 * 1000);
+    SAYS(sim, a, "INCR n", ":2\r\n");
+    SAYS(sim, b, "DBSIZE", ":401\r\n");
+    set_disks(0);
+    end();
+}
+
+CASE(ordered_log, a_copy_that_went_on_without_its_log_is_not_trusted)
+{
+    restart_a_waived_copy(LOG_SYNC_EVERYSEC);
+}
+
+CASE(ordered_log, with_always_a_copy_that_went_on_is_not_trusted)
+{
+    restart_a_waived_copy(LOG_SYNC_ALWAYS);
+}
+
+CASE(ordered_log, full_disks_that_may_go_on_elect_and_are_trusted_once_freed)
+{
+    struct sim *sim = start_without_space(LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), a = (primary + 1) % 3;
+
+    sim_crash(sim, primary, false);
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, a, "INCR n", ":1\r\n");
+    sim_start(sim, primary);
+    settle();
+    set_disks(0);
+    (void)sim_run_for(sim, 5000);
+    restart_all(true);
+    settle();
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert(not(recovered_revival(sim_sets(sim, node))->has_happened));
+    SAYS(sim, a, "DBSIZE", ":401\r\n");
+    end();
+}
+
 /* The primary must save the follower's new run, and cannot. */
 CASE(ordered_log, the_others_go_on_without_a_primary_that_cannot_sync)
 {

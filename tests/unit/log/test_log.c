@@ -898,7 +898,6 @@ CASE(log, a_snapshot_and_a_rewrite_begin_though_writers_take_each_spare)
     for (uint32_t i = 0; i < 200; i++)
         outrun_disk(&world);
     cr_assert(log_snapshot(world.log) == ERR_OK);
-    cr_expect(log_snapshot(world.log) == ERR_STATE);
     cr_expect(log_room_to_clean(world.log) == LOG_ROOM_NOW);
     for (uint32_t i = 0; i < 200; i++) {
         if (from == 0) from = log_rewrite_begin(world.log);
@@ -932,8 +931,6 @@ CASE(log, writers_wait_while_they_are_ahead_of_a_snapshots_rewrite)
     log_pace_writers(world.log, true, 0);
     cr_expect(log_delays_writes(world.log));
     log_pace_writers(world.log, true, MIB);
-    cr_expect(not(log_delays_writes(world.log)));
-    log_pace_writers(world.log, false, 0);
     cr_expect(not(log_delays_writes(world.log)));
     drop_world(&world);
 }

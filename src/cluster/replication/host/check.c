@@ -149,7 +149,7 @@ host_check_barrier_ends(const struct sets *sets)
 void
 host_check_counts_unsynced(const struct sets *sets)
 {
-    ASSERT_RULE(6, !sets->durable->is_strict);
+    ASSERT_RULE(6, !sets->durable->is_strict || sets->durable->is_waived);
 }
 
 /* ---- Leases ---- */

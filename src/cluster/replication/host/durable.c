@@ -1,12 +1,13 @@
 /*
  * Every set waits for rset_synced(). With appendfsync always, that follows the
  * sync. Otherwise it follows the step, unless the log is missing a frame or has
- * failed to sync.
+ * failed to sync. A log that is waived holds up nothing.
  */
 #include "cluster/replication/host/durable.h"
 
 #include "base/memory.h"
 #include "cluster/replication/host/check.h"
+#include "cluster/replication/host/guard.h"
 #include "storage/log/order.h"
 #include "storage/persist/set_format.h"
 
@@ -16,6 +17,7 @@ enum {
     ENTRY_BYTES = 16, /* besides its header */
     BATCH = 64,
     BUFFER_KEPT = 1 << 20,
+    WAIVE_RETRY_MS = 1000,
 };
 
 /* ---- The sets ---- */
@@ -90,6 +92,7 @@ durable_close(struct sets *sets)
     durable->barrier = 0;
     durable->is_in_step = durable->wants_barrier = false;
     durable->has_lost_values = durable->is_filling = false;
+    durable->is_waived = false;
 }
 
 /* A step must not hold a lone node's own writes, which it could take back. */
@@ -188,7 +191,7 @@ checkpoint(struct durable *durable, struct stored_set *stored)
                          (local->has_voted ? DURABLE_VOTED : 0) |
                          (local->has_changed ? DURABLE_CHANGED : 0) |
                          (is_damaged ? DURABLE_DAMAGED : 0));
-    wire_put_u64(out, local->sets->logged_run);
+    wire_put_u64(out, durable->is_waived ? 0 : local->sets->logged_run);
     wire_put_u64(out, durable->ran_through);
     rset_checkpoint(local->log, out);
     stored->entry_bytes = 0;
@@ -224,15 +227,67 @@ durable_serve(struct sets *sets, uint64_t below_id)
 
 /* ---- Steps ---- */
 
+static void
+save_all(struct durable *durable)
+{
+    for (struct stored_set *at = durable->all; at != NULL; at = at->next) {
+        if (at->local != NULL) durable_save(at->local);
+    }
+}
+
 /* No entry may count early while the log still says that none does. */
 static void
 follow_policy(struct durable *durable)
 {
     if (durable->is_strict == log_is_strict(durable->log)) return;
     durable->is_strict = !durable->is_strict;
-    for (struct stored_set *at = durable->all; at != NULL; at = at->next) {
-        if (at->local != NULL) durable_save(at->local);
+    save_all(durable);
+}
+
+/* The stamp makes every checkpoint so far out of date, and those of a waived
+ * log name no run. So a restart trusts neither this copy's keys nor its votes.
+ */
+void
+durable_waive(struct sets *sets)
+{
+    struct durable *durable = sets->durable;
+    uint64_t run;
+
+    if (durable == NULL || durable->is_waived || sets->is_alone ||
+        sets->self == RING_NOBODY || sets->time.now_ms < durable->waive_ms ||
+        log_is_covered(durable->log))
+        return;
+    run = guard_mint(sets, 0);
+    if (!sets->config.save_run(sets->config.log_context, run)) {
+        durable->waive_ms = sets->time.now_ms + WAIVE_RETRY_MS;
+        return;
     }
+    sets->logged_run = run;
+    sets->has_saved_run = true;
+    durable->is_waived = true;
+    durable->synced = max_u64(durable->synced, durable->awaited);
+    durable->barrier = 0;
+    for (struct stored_set *at = durable->all; at != NULL; at = at->next) {
+        if (at->local != NULL) touch(durable, at);
+    }
+    guard_note_progress(sets);
+    sets->config.log(sets->config.log_context,
+                     "replica sets: going on without the commit log, because "
+                     "stop-writes-on-bgsave-error is no; after a restart, this "
+                     "node's copies will be repaired");
+}
+
+/* All that the log missed has been appended again. */
+static void
+end_waiver(struct sets *sets)
+{
+    struct durable *durable = sets->durable;
+
+    if (!log_is_covered(durable->log)) return;
+    durable->is_waived = false;
+    save_all(durable);
+    sets->config.log(sets->config.log_context,
+                     "replica sets: the commit log is complete again");
 }
 
 /* If the log misses the end of a set, it asks for it again. */
@@ -288,8 +343,10 @@ end_step(struct sets *sets)
     add_last_records(durable);
     if (durable->is_in_step) set_log_end_step(durable->set_log);
     durable->is_in_step = false;
+    durable->wants_barrier &= !durable->is_waived;
     if (durable->wants_barrier) raise_barrier(sets);
     must_sync = durable->is_strict || !log_is_covered(durable->log);
+    must_sync &= !durable->is_waived;
     if (must_sync) durable->awaited = log_position(durable->log);
     stored = durable->touched;
     for (durable->touched = NULL; stored != NULL; stored = next) {
@@ -315,6 +372,7 @@ durable_commit(struct sets *sets)
 
     if (durable == NULL) return false;
     follow_policy(durable);
+    if (UNLIKELY(durable->is_waived)) end_waiver(sets);
     while (durable->is_in_step || durable->touched != NULL)
         has_progress |= end_step(sets);
     return has_progress;

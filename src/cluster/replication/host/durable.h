@@ -44,6 +44,8 @@ struct durable {
     bool has_direct_writes; /* a lone node also writes outside the lock */
     bool has_lost_values;
     bool is_filling; /* opened in this run, and still without the older keys */
+    _Atomic bool is_waived;  /* durable_waive() */
+    int64_t waive_ms;        /* no attempt before */
     _Atomic uint64_t synced; /* log_synced() at the last durable_poll() */
 };
 
@@ -72,6 +74,10 @@ void durable_serve(struct sets *sets, uint64_t below_id);
 bool durable_commit(struct sets *sets);
 /* Act on what has been synced. The result is the same. */
 bool durable_poll(struct sets *sets);
+/* The disk refuses the log. If the log lacks something, let no entry and no
+ * checkpoint wait for it until it is complete again. Nothing changes unless a
+ * stamp outside the log can record that. */
+void durable_waive(struct sets *sets);
 /* Stop waiting for the checkpoints. All their sets must have ended here, and no
  * message of those may still be queued. */
 void durable_lift_barrier(struct sets *sets);

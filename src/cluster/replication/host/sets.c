@@ -355,7 +355,7 @@ follow_log(struct sets *sets)
         durable_is_saving(sets))
         return;
     sets->has_saved_run = true;
-    sets->config.save_run(sets->config.log_context, sets->logged_run);
+    (void)sets->config.save_run(sets->config.log_context, sets->logged_run);
 }
 
 bool

@@ -4,6 +4,7 @@
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/upkeep.h"
+#include "storage/log/order.h"
 
 /* A recovered copy must drop no key by itself while it waits for the layout. */
 void
@@ -62,13 +63,24 @@ sets_close_log(struct sets *sets, struct sets_time time)
 
     guard_enter(sets, time);
     sets->logged_run = guard_mint(sets, 0);
-    sets->config.save_run(sets->config.log_context, sets->logged_run);
+    (void)sets->config.save_run(sets->config.log_context, sets->logged_run);
     if (sets->durable != NULL) set_log_abandon(sets->durable->set_log);
     durable_close(sets);
     hint_log_close(sets);
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
         rset_wait_for_sync(local->log, false);
     guard_note_progress(sets);
+    guard_leave(sets);
+}
+
+void
+sets_waive_log(struct sets *sets, struct log *log, struct sets_time time)
+{
+    const struct durable *durable = sets->durable;
+
+    if (durable == NULL || durable->is_waived || log_is_covered(log)) return;
+    guard_enter(sets, time);
+    durable_waive(sets);
     guard_leave(sets);
 }
 

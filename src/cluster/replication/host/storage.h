@@ -23,6 +23,9 @@ void sets_note_log_filled(struct sets *sets, const struct log *log,
                           struct sets_time time);
 /* Go on without the log. No later run trusts it. */
 void sets_close_log(struct sets *sets, struct sets_time time);
+/* The disk refuses `log`, and stop-writes-on-bgsave-error is no: see
+ * durable_waive(). */
+void sets_waive_log(struct sets *sets, struct log *log, struct sets_time time);
 /* Say what this node's commit log still takes. */
 void sets_note_disk(struct sets *sets, enum rset_disk disk,
                     struct sets_time time);

@@ -436,6 +436,20 @@ has_upkeep(const struct worker *worker, const struct log *log)
             (UNLIKELY(log_is_behind(log)) && upkeep->is_short));
 }
 
+/* Return true if a slice fits, and reduce *bytes to its size. On a full disk,
+ * cleaning must finish within the reserve, which small segments make small. */
+static bool
+find_room(struct log *log, enum log_state state, uint64_t *bytes)
+{
+    uint64_t slice = state == LOG_CLEANING ? slice_bytes(log) : SLICE_BYTES;
+
+    *bytes = min_u64(*bytes, slice);
+    if (log_has_room(log, 2 * slice)) return true;
+    *bytes = SLICE_BYTES / SLICE_STEPS;
+    return state == LOG_CLEANING && log_error(log) != 0 &&
+           log_has_room(log, 2 * *bytes);
+}
+
 /* Go through about so many bytes, if the disk keeps up. */
 static void
 advance(struct worker *worker, struct log *log, uint64_t bytes)
@@ -455,14 +469,11 @@ advance(struct worker *worker, struct log *log, uint64_t bytes)
     if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
         log_force_sync(log); /* with appendfsync no nobody else does */
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
-    } else if (!log_has_room(log, 2 * (upkeep->state == LOG_CLEANING
-                                           ? slice_bytes(log)
-                                           : SLICE_BYTES))) {
+    } else if (!find_room(log, upkeep->state, &bytes)) {
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
     } else if (upkeep->state == LOG_CLEANING) {
         clean_on(worker, log, bytes);
-    } else if (rewrite_step(env->shared->store, &upkeep->rewrite,
-                            min_u64(bytes, SLICE_BYTES))) {
+    } else if (rewrite_step(env->shared->store, &upkeep->rewrite, bytes)) {
         if (!is_open(worker, log)) return;
         if (upkeep->state == LOG_RESCUING) {
             finish_rescue(worker, log);

@@ -468,11 +468,11 @@ CASE(log_stories, entries_leave_a_full_disk_what_it_has_left)
 }
 
 static const struct sim_log small_disk = {.policy = LOG_SYNC_ALWAYS,
-                                          .segment_bytes = 8 * 1024 * 1024,
+                                          .segment_bytes = 4 * 1024 * 1024,
                                           .task_most_ms = 3};
 /* Each sync takes about a second, in which much more comes than is synced. */
 static const struct sim_log slow_disk = {.policy = LOG_SYNC_EVERYSEC,
-                                         .segment_bytes = 8 * 1024 * 1024,
+                                         .segment_bytes = 4 * 1024 * 1024,
                                          .task_most_ms = 2000};
 
 /* One node whose disk has room for so many segments. */
@@ -545,7 +545,7 @@ FULL_CASE(log_stories, a_disk_with_short_segments_has_room_again)
     uint32_t i;
 
     for (i = 1; i < 4; i++) {
-        (void)set_until_full(sim, 1000 * i, 12 * i);
+        (void)set_until_full(sim, 1000 * i, 6 * i);
         restart(sim, 0, true);
     }
     recovers_by_removals(sim);

@@ -21,6 +21,9 @@ CASE(info, keyspace_has_exactly_three_fields)
 
     ANSWERS(talk, "SET a 1", "+OK\r\n");
     ANSWERS(talk, "SET b 1 EX 100", "+OK\r\n");
+    ANSWER_HAS(talk, "INFO keyspace",
+               "db0:keys=2,expires=1,avg_ttl=100000\r\n");
+    ANSWERS(talk, "KULA.VIEW NODE", "+OK\r\n");
     ANSWER_HAS(talk, "INFO keyspace", "db0:keys=2,expires=1,avg_ttl=0\r\n");
     talk_free(talk);
 }

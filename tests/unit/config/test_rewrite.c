@@ -140,12 +140,13 @@ change(struct settings *settings, enum setting id)
         "siblings",
         "safe",
         "spare",
-        "ring",
+        "node",
         "cn",
         "AnKE",
         "1 noeviction",
         "r1 10.0.0.0/8",
         "all",
+        "blocking",
     };
     char why[SETTING_WHY_BYTES];
     uint32_t i;

@@ -8,6 +8,7 @@
 #include "coord/keyed.h"
 #include "coord/minority.h"
 #include "coord/one_set/move.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/route.h"
 #include "coord/queue/abandoned.h"
 #include "coord/route.h"
@@ -104,6 +105,9 @@ start_keyless(struct coord *coord, struct routing *routing,
     if (must_wait && !(call->spec->flags & CMD_WRITE) &&
         atomic_flush_is_holding(coord))
         return route_wait(coord, routing, call, WAIT_FLUSH);
+    if ((must_wait || call->spec->route == CMD_ROUTE_READ_SLOT) &&
+        !(call->spec->flags & CMD_WRITE) && own_reads_hold_listings(coord))
+        return route_wait(coord, routing, call, WAIT_OWN_WRITE);
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, routing, call);
     case CMD_ROUTE_SCAN: return keyspace_scan(coord, routing, call);

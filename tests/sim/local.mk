@@ -7,7 +7,7 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/sim/ring_client.c \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
 	tests/sim/availability.c \
-	tests/sim/squeeze.c tests/sim/squeeze.h \
+	tests/sim/slow_handoff.h tests/sim/squeeze.c tests/sim/squeeze.h \
 	tests/sim/past.c \
 	tests/sim/probes.c \
 	tests/sim/rule_fault.c \

@@ -160,3 +160,16 @@ own_reads_locate(struct coord *coord, const struct store_key *keys,
     sets_leave(sets);
     return place;
 }
+
+bool
+own_reads_hold_listings(struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    bool must_wait;
+
+    if (coord_is_alone(coord) || !own_writes_exist(sets)) return false;
+    waiting_lock(coord);
+    must_wait = held_writes_any_are_awaited(sets);
+    sets_leave(sets);
+    return must_wait;
+}

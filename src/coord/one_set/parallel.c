@@ -1,5 +1,6 @@
 #include "coord/one_set/parallel.h"
 
+#include "cluster/replication/host/forks/own_writes.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/op.h"
 #include "coord/waits.h"
@@ -50,6 +51,18 @@ parallel_check_ledger(const struct execution *exec, const struct cmd_call *call)
     return is_unlocked;
 }
 
+static bool
+lacks_writes_of_outage(struct sets *sets)
+{
+    bool was_taken, lacks;
+
+    if (!own_writes_exist(sets)) return false;
+    was_taken = execution_lock(sets);
+    lacks = sets->held_writes.holders != NULL;
+    execution_unlock(sets, was_taken);
+    return lacks;
+}
+
 bool
 parallel_has_all_keys(const struct execution *exec)
 {
@@ -57,7 +70,16 @@ parallel_has_all_keys(const struct execution *exec)
 
     return exec->local->set->slot_count == coord->view->slot_count &&
            exec->sets->ledgers.prepares == 0 &&
+           !lacks_writes_of_outage(exec->sets) &&
            !cmd_keys_are_moving(coord->env->shared);
+}
+
+bool
+parallel_has_key(const struct execution *exec, const struct cmd_call *one)
+{
+    return sets_has_slot(exec->local, one->keys->slot) &&
+           !own_writes_are_in(exec->sets, one->keys->slot) &&
+           parallel_is_unlocked(exec, one);
 }
 
 bool

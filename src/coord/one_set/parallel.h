@@ -32,6 +32,9 @@ parallel_is_unlocked(const struct execution *exec, const struct cmd_call *call)
 
 /* Return true if a script can list the ring's keys from this copy. */
 bool parallel_has_all_keys(const struct execution *exec);
+/* The same for a script's undeclared key, which is the call's only one. If it
+ * awaits provisional writes, only a cross-node transaction can wait. */
+bool parallel_has_key(const struct execution *exec, const struct cmd_call *one);
 
 /* Return true if a slow command may have one of the slots. None is locked. */
 bool parallel_must_wait(struct execution *exec, const struct cmd_call *call);

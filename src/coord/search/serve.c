@@ -6,6 +6,7 @@
 #include "cluster/member/catalog.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/execute.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/route.h"
 #include "coord/scatter/leadership.h"
 #include "coord/scatter/parts.h"
@@ -106,6 +107,7 @@ search_serve(struct coord *coord, struct routing *routing,
     struct outcome outcome;
     struct share *share;
     struct op *op;
+    bool reads_keys;
 
     if (call->arg_count <= SEARCH_ARG_QUERY)
         return cancel(coord, routing, call);
@@ -118,7 +120,11 @@ search_serve(struct coord *coord, struct routing *routing,
     share = op->search->share;
     if (!is_wanted(op) || !has_slots(coord, op))
         return answer(op, PARTS_UNANSWERED);
+    reads_keys = search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash != 0;
     if (!coord_is_alone(coord)) {
+        if (share->proven_ms == 0 && reads_keys &&
+            own_reads_hold_listings(coord))
+            return route_wait(coord, routing, call, WAIT_OWN_WRITE);
         if (share->proven_ms == 0 &&
             !leadership_prove(coord, routing, call, &outcome))
             return outcome;
@@ -127,8 +133,7 @@ search_serve(struct coord *coord, struct routing *routing,
         if (finishing_has_older(coord, share->proven_ms))
             return finishing_wait(coord, routing, call);
     }
-    if (search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash == 0)
-        return answer(op, BYTES_LIT("#"));
+    if (!reads_keys) return answer(op, BYTES_LIT("#"));
     op_set_step(coord, op, STEP_SEARCH);
     buf_must_add(&coord->scans, &op->id, sizeof(op->id));
     search_serve_wake(coord);

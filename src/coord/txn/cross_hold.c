@@ -1,6 +1,7 @@
 #include "coord/txn/cross_hold.h"
 
 #include "coord/one_set/flush_step.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
 #include "coord/scatter/leadership.h"
@@ -163,7 +164,8 @@ may_hold_sets(struct cross *cross)
     for (;;) {
         outages = list_sets(cross);
         if (!cross_is_running(cross) ||
-            (!outages.is_waiting && split_writes_admit(coord, cross->op)))
+            (!outages.is_waiting && !own_reads_hold_listings(coord) &&
+             split_writes_admit(coord, cross->op)))
             break;
         cross_sleep(cross, RETRY_MS);
     }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
 #include "coord/txn/participant.h"
@@ -193,6 +194,14 @@ cross_place_key(struct cross *cross, uint32_t key)
     uint32_t at;
 
     if (cross_keys(cross)[key].site != CROSS_NOWHERE) return true;
+    /* The next attempt waits for the key before it takes any lease. A hold has
+     * waited for all keys. */
+    if (cross->hold.id == 0 && !cross->has_committed &&
+        own_reads_locate(cross->coord, &cross->key_set.keys[key], 1) ==
+            OWN_WRITES_PENDING) {
+        cross_abandon(cross, CROSS_RESTART);
+        return false;
+    }
     if (!find_primary(cross, &site)) {
         cross_abandon(cross, CROSS_RETRY);
         return false;

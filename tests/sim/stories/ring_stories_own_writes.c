@@ -2,6 +2,7 @@
 #include "sim/stories/outage_scene.h"
 
 #include "cluster/replication/host/state.h"
+#include "sim/slow_handoff.h"
 
 #include <stdio.h>
 
@@ -140,6 +141,82 @@ CASE(ring_outages, every_node_sees_the_writes_of_an_outage_when_it_ends)
 CASE(ring_outages, a_node_that_wakes_waits_for_the_writes_that_it_has_missed)
 {
     uses_write_of_outage(true, true);
+}
+
+/* End an outage that has replaced k by two keys. Only the slots that
+ * somebody asks for are delivered, so nothing is seen by luck. */
+static void
+end_outage_without_handoff(const struct scene *scene, uint32_t writer,
+                           uint32_t reader)
+{
+    struct sim *sim = scene->sim;
+
+    sim_set_setting(sim, SETTING_SEARCH, "yes");
+    SAYS_SOON(sim, 0, "FT.CREATE i SCHEMA n NUMERIC", "+OK\r\n");
+    cut_for(scene, LONG_MS);
+    SAYS(sim, writer, "DEL k", ":1\r\n");
+    SAYS(sim, writer, "HSET {k}a n 1", ":1\r\n");
+    SAYS(sim, writer, "SET {k}c x", "+OK\r\n");
+    (void)sim_run_for(sim, 500);
+    for (uint32_t node = 0; node < NODES; node++) {
+        if (scene->left >> node & 1) postpone_handoff(sim, node, UP_MS);
+    }
+    sim_heal(sim);
+    await_quorum(scene, reader);
+}
+
+static const struct {
+    const char *line, *reply; /* a part of it */
+} UNNAMED_KEYS[] = {
+    {"DBSIZE", ":2\r\n"},
+    {"KEYS k", "*0\r\n"},
+    {"SCAN 0 MATCH *a COUNT 100", "*1\r\n$4\r\n{k}a\r\n"},
+    {"RANDOMKEY", "$4\r\n{k}"},
+    {"FT.SEARCH i * LIMIT 0 0", "*1\r\n:1\r\n"},
+    {"EVAL \"return redis.call('DBSIZE')\" 0", ":2\r\n"},
+    {"EVAL \"return redis.call('APPEND','{k}c','+')\" 0", ":2\r\n"},
+    {"EVAL_RO \"return redis.call('EXISTS','k')\" 0", ":0\r\n"},
+};
+
+static void
+sees_new_keys(struct sim *sim, uint32_t node, uint32_t row)
+{
+    const char *reply = sim_call(sim, node, UNNAMED_KEYS[row].line);
+
+    cr_assert(strstr(reply, UNNAMED_KEYS[row].reply) != NULL, "%s: %s",
+              UNNAMED_KEYS[row].line, reply);
+}
+
+CASE(ring_outages, commands_that_name_no_key_see_the_writes_of_an_outage)
+{
+    for (uint32_t i = 0; i < ARRAY_LEN(UNNAMED_KEYS); i++) {
+        struct scene scene = scene_of(&SLOPPY, 834);
+
+        end_outage_without_handoff(&scene, scene.others[1], scene.others[0]);
+        sees_new_keys(scene.sim, scene.others[0], i);
+        sim_free(scene.sim);
+    }
+}
+
+/* In a ring of one set, scripts run at the primary, and leases serve listings.
+ */
+CASE(ring_outages, so_do_those_in_a_ring_of_one_set)
+{
+    const struct sim_ring ring = {.replicas = 3, .net_delay_ms = 1};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(UNNAMED_KEYS); i++) {
+        struct sim *sim = ring_of(&ring, 3, 835);
+        uint32_t primary = primary_of(sim, 0, 3, "k"), lone = (primary + 1) % 3;
+        struct scene scene = {
+            .sim = sim, .away = 7 & ~(1U << lone), .left = 1U << lone};
+
+        SAYS(sim, lone, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+        SAYS(sim, lone, "SET k old", "+OK\r\n");
+        end_outage_without_handoff(&scene, lone, lone);
+        (void)sim_run_for(sim, 2000);
+        sees_new_keys(sim, (primary + 2) % 3, i);
+        sim_free(sim);
+    }
 }
 
 /* The old primary has taken the write. It reaches its followers again, and so

@@ -21,6 +21,9 @@ enum { UNMARKED, DELIVERED, MARKED, ASKED };
 
 enum {
     SURVEY_MS = 20,
+    /* Slots that listings ask for at once. With more, commands with keys would
+     * wait behind them, and a large handoff would seem stuck. */
+    SWEEP_SLOTS = 64,
     HEARING_MS = LINK_SILENT_MS, /* for peers that have not announced yet */
     /* For a holder to find the primary too. Its links are being redialled. */
     FINDING_MS = BUS_DEAD_MS + BUS_BACKOFF_MAX_MS,
@@ -30,6 +33,7 @@ struct announced_holder {
     struct announced_holder *next;
     uint16_t node; /* RING_NOBODY stands for the unheard peers */
     bool has_questions;
+    uint32_t first_slot; /* no earlier one is marked */
     int64_t returned_ms; /* the end of the last outage that it is awaited for */
     struct buf sets;     /* the ids of those that are marked */
     uint8_t states[];    /* by slot */
@@ -151,6 +155,7 @@ set_state(struct sets *sets, struct announced_holder *holder, uint32_t slot,
     if (state >= MARKED && holder->states[slot] < MARKED) {
         own->marks[slot]++;
         own->count++;
+        if (slot < holder->first_slot) holder->first_slot = slot;
     } else if (state < MARKED && holder->states[slot] >= MARKED) {
         ASSERT(own->marks[slot] > 0);
         own->marks[slot]--;
@@ -382,6 +387,14 @@ ask(struct sets *sets, struct announced_holder *holder, uint32_t slot)
     urgent_send_question(sets, holder->node, slot);
 }
 
+static void
+ask_once(struct sets *sets, struct announced_holder *holder, uint32_t slot)
+{
+    if (holder->states[slot] != MARKED || holder->node == RING_NOBODY) return;
+    holder->states[slot] = ASKED;
+    ask(sets, holder, slot);
+}
+
 /* The wait has its own limits, so it costs the command no timeout. */
 bool
 held_writes_are_awaited(struct sets *sets, uint32_t slot)
@@ -392,10 +405,30 @@ held_writes_are_awaited(struct sets *sets, uint32_t slot)
          holder != NULL; holder = holder->next) {
         if (holder->states[slot] < MARKED) continue;
         is_awaited = true;
-        if (holder->states[slot] != MARKED || holder->node == RING_NOBODY)
-            continue;
-        holder->states[slot] = ASKED;
-        ask(sets, holder, slot);
+        ask_once(sets, holder, slot);
+    }
+    if (is_awaited) sets->status.disturbed_ms = sets->time.now_ms;
+    return is_awaited;
+}
+
+/* The ordinary delivery usually ends first. But only questions can show that a
+ * holder is stuck. */
+bool
+held_writes_any_are_awaited(struct sets *sets)
+{
+    uint32_t count = store_slot_count(sets->config.store);
+    bool is_awaited = false;
+
+    for (struct announced_holder *holder = sets->held_writes.holders;
+         holder != NULL; holder = holder->next) {
+        uint32_t slot = holder->first_slot;
+
+        while (slot < count && holder->states[slot] < MARKED)
+            slot++;
+        holder->first_slot = slot;
+        is_awaited |= slot < count;
+        for (; slot < count && slot < holder->first_slot + SWEEP_SLOTS; slot++)
+            ask_once(sets, holder, slot);
     }
     if (is_awaited) sets->status.disturbed_ms = sets->time.now_ms;
     return is_awaited;

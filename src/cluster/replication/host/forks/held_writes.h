@@ -30,6 +30,8 @@ void held_writes_survey(struct sets *sets);
 void held_writes_follow(struct sets *sets);
 /* Return true if a command must wait for the slot, and ask for it. */
 bool held_writes_are_awaited(struct sets *sets, uint32_t slot);
+/* The same for a command that reads all slots. It asks for a few at a time. */
+bool held_writes_any_are_awaited(struct sets *sets);
 /* Take CELLS_HURRIED. */
 void held_writes_answer(struct sets *sets, uint16_t node,
                         const struct cells_message *answer);

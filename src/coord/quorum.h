@@ -19,6 +19,11 @@ struct quorum quorum_resolve(const struct ring_view *view, struct quorum prefix,
  * quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
+/* The same for a listing of the keys that match a glob pattern. It is at least
+ * as strict as each strict prefix rule whose keys can match. */
+struct quorum quorum_of_listing(const struct coord *coord,
+                                const struct cmd_call *call,
+                                struct bytes pattern);
 /* Return true if a conditional write of the command's keys would be safe. */
 bool quorum_has_safe_key(const struct coord *coord,
                          const struct cmd_call *call);

@@ -12,6 +12,7 @@
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/op.h"
+#include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/scatter/leadership.h"
 #include "coord/scatter/leased_keyspace.h"
@@ -115,6 +116,21 @@ static bool
 owns_all(struct coord *coord)
 {
     return primary_slots_own(coord)->count == coord->view->slot_count;
+}
+
+/* Return the quorum of the listing that starts at word `at`. That is a KEYS
+ * with its pattern, or has a cursor and pairs of options, or has neither. */
+static struct quorum
+quorum_at(const struct coord *coord, const struct cmd_call *call,
+          const struct cmd_spec *spec, uint32_t at)
+{
+    struct bytes pattern =
+        spec->merge == CMD_MERGE_CONCAT ? call->args[at + 1] : BYTES_LIT("*");
+
+    for (uint32_t i = at + 2; i + 1 < call->arg_count; i += 2) {
+        if (cmd_arg_is(call, i, "match")) pattern = call->args[i + 1];
+    }
+    return quorum_of_listing(coord, call, pattern);
 }
 
 /* ---- one node's share ---- */
@@ -337,7 +353,9 @@ serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
         return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
     }
-    if (!leadership_prove(coord, routing, call, &outcome)) return outcome;
+    if (!leadership_prove(coord, routing, call,
+                          quorum_at(coord, call, spec, at), &outcome))
+        return outcome;
     if (at > 0) found.assigned = call->args[at - 1];
     if (spec->merge == CMD_MERGE_SUM) {
         struct slot_bitmap assigned;
@@ -402,6 +420,7 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
     uint64_t count = wire_u64(&head), next;
     uint32_t switches = store_switches(coord->store);
     size_t start = reply->out.used;
+    struct quorum quorum = quorum_at(coord, call, call->spec, 0);
     struct outcome outcome;
 
     found.assigned = wire_rest(&head);
@@ -410,9 +429,8 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
                               "ERR malformed request from another node");
     if (!scan_parse_options(call, 2, &few.options))
         return execute_finish(coord, routing, call, start);
-    if ((span.cursor == 0 ||
-         leadership_is_strict(coord, call->client->quorum)) &&
-        !leadership_prove(coord, routing, call, &outcome))
+    if ((span.cursor == 0 || quorum.mode == MODE_STRICT) &&
+        !leadership_prove(coord, routing, call, quorum, &outcome))
         return outcome;
     (void)read_assignment(coord, &found, &assigned);
     for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
@@ -462,6 +480,7 @@ keyspace_read(struct coord *coord, struct routing *routing,
 {
     const struct op *parent = routing->asker.parent;
     size_t start = call->reply->out.used;
+    struct quorum quorum = quorum_at(coord, call, call->spec, 0);
     struct outcome outcome;
     struct parts *parts;
 
@@ -469,12 +488,12 @@ keyspace_read(struct coord *coord, struct routing *routing,
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
         !store_is_reclaiming(coord->store) && !cluster_is_client(call) &&
         !cmd_keys_are_moving(coord->env->shared))
-        return leadership_prove(coord, routing, call, &outcome)
+        return leadership_prove(coord, routing, call, quorum, &outcome)
                    ? execute_local(coord, routing, call)
                    : outcome;
     /* KEYS takes long, and writes wait for the holder of a lease. */
     if (is_first_attempt(routing) && call->spec->merge != CMD_MERGE_CONCAT &&
-        leased_keyspace_run(coord, call))
+        leased_keyspace_run(coord, call, quorum))
         return execute_finish(coord, routing, call, start);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
@@ -592,11 +611,11 @@ begin_scan(struct coord *coord, struct routing *routing, struct cmd_call *call,
 static struct outcome
 scan_here(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
+    struct quorum quorum = quorum_at(coord, call, call->spec, 0);
     struct outcome outcome;
 
-    if ((cmd_arg_is(call, 1, "0") ||
-         leadership_is_strict(coord, call->client->quorum)) &&
-        !leadership_prove(coord, routing, call, &outcome))
+    if ((cmd_arg_is(call, 1, "0") || quorum.mode == MODE_STRICT) &&
+        !leadership_prove(coord, routing, call, quorum, &outcome))
         return outcome;
     call->scan_skipped = cluster_foreign_slots(call);
     outcome = execute_local(coord, routing, call);
@@ -621,7 +640,8 @@ keyspace_scan(struct coord *coord, struct routing *routing,
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return scan_here(coord, routing, call);
     if (is_first_attempt(routing))
-        return leased_keyspace_run(coord, call)
+        return leased_keyspace_run(coord, call,
+                                   quorum_at(coord, call, call->spec, 0))
                    ? execute_finish(coord, routing, call, start)
                    : begin_scan(coord, routing, call, cursor);
     if (routing->op != NULL &&

@@ -17,7 +17,7 @@ struct question {
 };
 
 struct proof {
-    bool is_over;
+    bool is_over, is_strict;
     uint32_t count; /* of the open questions */
     struct question questions[];
 };
@@ -37,18 +37,19 @@ seems_to_lead(const struct coord *coord, const struct local_set *local)
  * A search does not follow a lower one. */
 static uint32_t
 copies_needed(const struct coord *coord, const struct cmd_call *call,
-              struct local_set *local)
+              struct quorum quorum, struct local_set *local)
 {
     const struct ring_set *set = local->set;
-    struct quorum_plan plan = quorum_in_set(
-        coord->view, quorum_of_call(coord, call), set, local->slots[0], true);
+    struct quorum_plan plan =
+        quorum_in_set(coord->view, quorum, set, local->slots[0], true);
     uint32_t overlap = ring_set_overlap(set);
     uint32_t copies = (uint32_t)min_u64(set->quorum, overlap);
 
     if (call->spec->route != CMD_ROUTE_PEER_SEARCH && plan.read < copies)
         copies = plan.read;
     if (copies < 2) return 0;
-    return plan.is_current && quorum_allows_lease(coord, call) &&
+    return plan.is_current && quorum.mode != MODE_STRICT &&
+                   quorum_allows_lease(coord, call) &&
                    read_leases_use(local, overlap, 1)
                ? 0
                : copies;
@@ -90,7 +91,8 @@ leadership_is_strict(const struct coord *coord, struct quorum own)
 
 /* Return NULL if nothing is left to prove. */
 static struct proof *
-begin_proof(struct coord *coord, const struct cmd_call *call)
+begin_proof(struct coord *coord, const struct cmd_call *call,
+            struct quorum quorum)
 {
     struct sets *sets = coord->ordered.sets;
     /* Until a new generation is published, slots name the previous one. */
@@ -99,8 +101,9 @@ begin_proof(struct coord *coord, const struct cmd_call *call)
     struct local_set *local;
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at)) != NULL;) {
-        uint32_t copies =
-            seems_to_lead(coord, local) ? copies_needed(coord, call, local) : 0;
+        uint32_t copies = seems_to_lead(coord, local)
+                              ? copies_needed(coord, call, quorum, local)
+                              : 0;
 
         if (copies == 0) continue;
         if (proof == NULL)
@@ -144,7 +147,8 @@ leadership_poll(struct coord *coord, struct op *op)
 
 bool
 leadership_prove(struct coord *coord, struct routing *routing,
-                 struct cmd_call *call, struct outcome *outcome)
+                 struct cmd_call *call, struct quorum quorum,
+                 struct outcome *outcome)
 {
     struct op *op = routing->op;
     struct proof *proof;
@@ -159,19 +163,19 @@ leadership_prove(struct coord *coord, struct routing *routing,
         return false;
     }
     if (call->spec->route != CMD_ROUTE_PEER_SEARCH &&
-        leadership_is_strict(coord, call->client->quorum) &&
-        acts_without_quorum(coord)) {
+        quorum.mode == MODE_STRICT && acts_without_quorum(coord)) {
         sets_leave(coord->ordered.sets);
         *outcome = route_wait(coord, routing, call, WAIT_NO_QUORUM);
         return false;
     }
-    proof = begin_proof(coord, call);
+    proof = begin_proof(coord, call, quorum);
     if (proof != NULL) {
         bool has_args = op_keep_call(coord, routing, call);
 
         op = routing->op;
         mem_free(op->proof);
         op->proof = proof;
+        proof->is_strict = quorum.mode == MODE_STRICT;
         sets_note_read(coord->ordered.sets);
         *outcome = has_args ? leadership_poll(coord, op)
                             : outcome_of(op, OUTCOME_FAILED);
@@ -186,8 +190,7 @@ leadership_time_out(const struct coord *coord, struct op *op)
     /* A request that was held up, or seems so after a clock's step, arrives
      * with almost no time left. The owners still need time to answer. */
     if (op_age_ms(coord, op) < coord->timeout_ms / 2) return outcome_none();
-    if (op->spec->route == CMD_ROUTE_PEER_SEARCH ||
-        leadership_is_strict(coord, op->own))
+    if (op->spec->route == CMD_ROUTE_PEER_SEARCH || op->proof->is_strict)
         return outcome_of(op, OUTCOME_FAILED);
     op->proof->is_over = true;
     return outcome_of(op, OUTCOME_RUN_AGAIN);

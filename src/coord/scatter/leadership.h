@@ -8,7 +8,8 @@
  *
  * In sloppy mode, a set that has no quorum needs no proof, so its acting node
  * answers KEYS, SCAN and DBSIZE. They also go on without one at their deadline.
- * In strict mode they do neither, and a search never does.
+ * They do neither if a strict key could be among the results, and a search
+ * never does.
  */
 #ifndef COORD_SCATTER_LEADERSHIP_H
 #define COORD_SCATTER_LEADERSHIP_H
@@ -18,9 +19,10 @@
 
 /* Return true if the call may read now. Otherwise it runs again later, and
  * the caller returns *outcome. It also does if a primary has changed since the
- * worker last used primary_slots.h. */
+ * worker last used primary_slots.h. `quorum` is quorum_of_listing(). */
 bool leadership_prove(struct coord *coord, struct routing *routing,
-                      struct cmd_call *call, struct outcome *outcome);
+                      struct cmd_call *call, struct quorum quorum,
+                      struct outcome *outcome);
 /* Return true if a connection with these settings reads only with a proof. */
 bool leadership_is_strict(const struct coord *coord, struct quorum own);
 /* For an op in STEP_IN_SET that has a proof. The sets are locked. */

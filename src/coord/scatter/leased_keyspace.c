@@ -12,10 +12,9 @@
 /* Return the serial of a lease that shows all acknowledged writes now, or 0.
  * Those of a short commit may still be in a prepare. */
 static uint32_t
-find_lease(struct coord *coord, const struct cmd_call *call)
+find_lease(struct coord *coord, struct quorum quorum)
 {
     struct sets *sets = coord->ordered.sets;
-    struct quorum quorum = quorum_of_call(coord, call);
     struct local_set *local;
     uint32_t serial = 0;
 
@@ -49,14 +48,16 @@ is_still_held(struct coord *coord, uint32_t serial)
 }
 
 bool
-leased_keyspace_run(struct coord *coord, struct cmd_call *call)
+leased_keyspace_run(struct coord *coord, struct cmd_call *call,
+                    struct quorum quorum)
 {
     size_t start = call->reply->out.used;
     uint32_t serial;
 
     if (sets_status(coord->ordered.sets)->total != 1 ||
-        cluster_is_client(call) || !quorum_allows_lease(coord, call) ||
-        (serial = find_lease(coord, call)) == 0 ||
+        cluster_is_client(call) || quorum.mode == MODE_STRICT ||
+        !quorum_allows_lease(coord, call) ||
+        (serial = find_lease(coord, quorum)) == 0 ||
         store_is_reclaiming(coord->store) ||
         cmd_keys_are_moving(coord->env->shared))
         return false;

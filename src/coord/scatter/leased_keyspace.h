@@ -10,7 +10,9 @@
 #include "coord/state.h"
 
 /* Return true if the call has its reply. Otherwise it has had no effect, except
- * that it counts towards asking for a lease. */
-bool leased_keyspace_run(struct coord *coord, struct cmd_call *call);
+ * that it counts towards asking for a lease. `quorum` is quorum_of_listing().
+ */
+bool leased_keyspace_run(struct coord *coord, struct cmd_call *call,
+                         struct quorum quorum);
 
 #endif

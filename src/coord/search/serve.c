@@ -7,6 +7,7 @@
 #include "cluster/replication/host/sets.h"
 #include "coord/execute.h"
 #include "coord/one_set/own_reads.h"
+#include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/scatter/leadership.h"
 #include "coord/scatter/parts.h"
@@ -126,7 +127,9 @@ search_serve(struct coord *coord, struct routing *routing,
             own_reads_hold_listings(coord))
             return route_wait(coord, routing, call, WAIT_OWN_WRITE);
         if (share->proven_ms == 0 &&
-            !leadership_prove(coord, routing, call, &outcome))
+            !leadership_prove(coord, routing, call,
+                              quorum_of_listing(coord, call, BYTES_LIT("*")),
+                              &outcome))
             return outcome;
         if (share->proven_ms == 0) /* the workers' clocks are rounded */
             share->proven_ms = coord_now(coord) + 1;

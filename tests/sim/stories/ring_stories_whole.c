@@ -173,13 +173,15 @@ CASE(ring_whole, each_key_is_seen_once_while_nodes_disagree_about_primaries)
 static const char *const LISTINGS[] = {"KEYS *", "DBSIZE", "RANDOMKEY",
                                        "SCAN 0", "SCAN 1"};
 
-CASE(ring_whole, a_replaced_primary_lists_nothing_in_strict_mode)
+static void
+replaced_primary_lists_nothing(const struct sim_ring *ring, const char *setup)
 {
     for (uint32_t i = 0; i < ARRAY_LEN(LISTINGS); i++) {
-        struct sim *sim = ring_of(&STRICT, 3, 360 + i);
+        struct sim *sim = ring_of(ring, 3, 360 + i);
         uint32_t old = primary_of(sim, 0, 3, "k");
         char line[32];
 
+        if (setup != NULL) SAYS(sim, old, setup, "+OK\r\n");
         SAYS(sim, old, "CONFIG SET quorum-timeout-ms 100", "+OK\r\n");
         (void)sim_run_for(sim, 2000);
         (void)sim_call_on(sim, old, 0, "PING");
@@ -204,6 +206,45 @@ CASE(ring_whole, a_short_one_way_partition_only_delays_a_strict_listing)
     (void)sim_run_for(sim, 1900);
     sim_heal(sim);
     cr_assert(strcmp(sim_hear(sim, primary, 0, 1), ":1\r\n") == 0);
+    sim_free(sim);
+}
+
+CASE(ring_whole, a_replaced_primary_lists_nothing_in_strict_mode)
+{
+    replaced_primary_lists_nothing(&STRICT, NULL);
+}
+
+CASE(ring_whole, a_replaced_primary_lists_nothing_with_a_strict_prefix)
+{
+    replaced_primary_lists_nothing(&SLOPPY, "KULA.PREFIX SET k MODE strict");
+}
+
+CASE(ring_whole, without_a_quorum_a_pattern_must_exclude_strict_prefixes)
+{
+    static const char *const refused[] = {
+        "KEYS *",
+        "KEYS lo*",
+        "KEYS lock:1",
+        "KEYS [l]ock:*",
+        "DBSIZE",
+        "RANDOMKEY",
+        "SCAN 0",
+        "SCAN 1 MATCH page* MATCH lock:*",
+        "EVAL \"return redis.call('KEYS','lock:*')\" 0"};
+    const struct sim_ring ring = {.replicas = 3, .net_delay_ms = 1};
+    struct sim *sim = ring_of(&ring, 3, 367);
+
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+    SAYS(sim, 0, "KULA.PREFIX SET lock: MODE strict", "+OK\r\n");
+    SAYS(sim, 0, "KULA.PREFIX SET lock:soft: MODE sloppy", "+OK\r\n");
+    sim_crash(sim, 1, false);
+    sim_crash(sim, 2, false);
+    SAYS_SOON(sim, 0, "SET page v", "+OK\r\n");
+    SAYS(sim, 0, "KEYS p*", "*1\r\n$4\r\npage\r\n");
+    SAYS(sim, 0, "KEYS lock:soft:*", "*0\r\n");
+    cr_assert(sim_call(sim, 0, "SCAN 0 COUNT 10 MATCH p*")[0] == '*');
+    for (uint32_t i = 0; i < ARRAY_LEN(refused); i++)
+        cr_assert(sim_call(sim, 0, refused[i])[0] == '-', "%s", refused[i]);
     sim_free(sim);
 }
 

@@ -596,7 +596,7 @@ def test_ring():
           "\nValues are missing for " in out and
           " under 1 prefix rule with fewer copies." in out and
           "\nNo other command fails, but all keys" in out and
-          "\nRestart node " in out, "consequence and remedy", out)
+          "\nStart node " in out, "consequence and remedy", out)
     code, report = ctl_json("-p", nodes[0].port, "hints")
     check(code == 5 and report["ok"] is False, "hints: one does not answer",
           report)

@@ -16,7 +16,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} is down. Restart or remove it."
+          summary: "Node {{ $labels.peer }} is down. See kula-ctl status."
 
       - alert: KulaNodeUnavailable
         expr: kula_available == 0

@@ -29,7 +29,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: kula, peer: "3", severity: warning}
             exp_annotations:
-              summary: Node 3 is down. Restart or remove it.
+              summary: Node 3 is down. See kula-ctl status.
 
   - interval: 1m
     input_series:

@@ -291,6 +291,48 @@ is_indispensable(const struct diagnosis_input *input,
     return live < wanted;
 }
 
+/* Return the fewest nodes that can have an acknowledged write. */
+static uint32_t
+fewest_copies(const struct diagnosis_input *input)
+{
+    uint64_t fewest = UINT32_MAX;
+
+    for (uint32_t i = 0; i <= input->rule_count; i++) {
+        const struct impact_quorums *rule =
+            i < input->rule_count ? &input->rules[i] : &input->quorums;
+
+        fewest = min_u64(fewest, rule->w);
+        if (rule->sloppy_w != 0) fewest = min_u64(fewest, rule->sloppy_w);
+        if (rule->holders != 0) fewest = min_u64(fewest, rule->holders);
+    }
+    return (uint32_t)fewest;
+}
+
+/* A frozen or cut-off node looks like a stopped one, but still has its memory.
+ * Whether it also has a commit log is not known here. */
+static void
+recommend_return(struct writer *writer, bool lacks_a_copy)
+{
+    uint32_t count = writer_count_members(writer->input, is_unreachable);
+
+    if (count + lacks_a_copy < fewest_copies(writer->input)) {
+        writer_say(writer, "Restart ");
+        writer_say_names(writer, is_unreachable);
+        writer_say(writer, ", or restore the network.");
+        return;
+    }
+    writer_say(writer, "Start ");
+    writer_say_names(writer, is_unreachable);
+    writer_say(writer,
+               count == 1
+                   ? " if it has stopped. Otherwise resume it, or restore the "
+                     "network. It may have"
+                   : " if they have stopped. Otherwise resume them, or restore "
+                     "the network. They may have");
+    writer_say(writer, " the last copies of some writes, which a restart loses "
+                       "without a commit log.");
+}
+
 /* A node that still runs would go on taking writes that the ring never gets. */
 static void
 say_stop_first(struct writer *writer, uint32_t count)
@@ -505,9 +547,7 @@ outage_report(struct writer *writer)
         writer_say_names(writer, is_one_way);
         writer_say(writer, ". Connections in the other direction are open.");
     } else {
-        writer_say(writer, "Restart ");
-        writer_say_names(writer, is_unreachable);
-        writer_say(writer, ", or restore the network.");
+        recommend_return(writer, is_rebuilding || may_lack_data);
         if (have_failed && impact.affected > 0 &&
             writer_count_members(input, is_in_lost_datacenter) > 0)
             recommend_takeover(writer);

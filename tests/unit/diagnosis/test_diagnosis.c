@@ -166,6 +166,29 @@ CASE(diagnosis, a_restarted_owner_cannot_elect_without_the_absent_one)
     expect(&bed, "Reads and writes fail on 50.0% of the keys.");
 }
 
+CASE(diagnosis, advises_no_restart_that_could_lose_the_last_copies)
+{
+    const struct impact_quorums one_copy = {.r = 2, .w = 2, .holders = 1};
+    struct bed bed;
+
+    bed_init(&bed, "abcd");
+    fail(&bed, 3);
+    expect(&bed, "\nRestart c3,");
+    bed.members[2].is_reachable = false;
+    expect(&bed, "\nStart c2 and c3 if they have stopped. Otherwise resume "
+                 "them, or restore the network. They may have the last copies");
+    cr_assert(strstr(bed.report, "Restart") == NULL);
+    bed.members[2].is_reachable = bed.members[2].is_returning = true;
+    expect(&bed, "\nStart c3 if it has stopped.");
+    bed.members[2].is_returning = false;
+    bed.input.quorums.sloppy_w = 1;
+    expect(&bed, "\nStart c3 if it has stopped.");
+    bed.input.quorums.sloppy_w = 2;
+    bed.input.rules = &one_copy;
+    bed.input.rule_count = 1;
+    expect(&bed, "\nStart c3 if it has stopped.");
+}
+
 CASE(diagnosis, advises_no_removal_that_would_be_refused)
 {
     struct bed bed;

@@ -22,6 +22,10 @@ void sets_host_note_busy_peers(struct worker *worker); /* on each tick */
 /* Follow the present layout. */
 void sets_host_follow(struct worker *worker);
 void sets_host_tick(struct worker *worker);
+/* On worker 0: the provisional writes of all reachable members have committed
+ * up to this stamp. An outage counts as lasting until that is recent. */
+void sets_host_note_handoffs(struct worker *worker,
+                             struct stamp committed_through);
 bool sets_host_scrub(struct worker *worker); /* a step: service.h */
 struct transfer_progress sets_host_transfer(struct worker *worker);
 /* Return bits of enum topology_progress, as of the last tick. */

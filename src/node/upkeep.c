@@ -24,6 +24,7 @@
 #include "node/services/settings/pinned.h"
 #include "node/services/settings/primaries.h"
 #include "node/services/settings/quorums.h"
+#include "node/sets_host.h"
 #include "storage/store/folding.h"
 #include "storage/store/stamp_time.h"
 
@@ -142,6 +143,7 @@ set_purge_bound(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     uint64_t bound = sets_status(ring->sets)->committed_through;
+    uint64_t in_reach = bound;
     struct member_view view;
     uint32_t count, i;
 
@@ -154,9 +156,12 @@ set_purge_bound(struct worker *worker)
             continue;
         }
         bound = min_u64(bound, bound_of(&view, worker->env));
+        if (ring_view_health(ring->view, view.number) & PEER_REACHABLE)
+            in_reach = min_u64(in_reach, bound_of(&view, worker->env));
     }
     ring_leave(worker);
     ring->sets_committed_through.bits = bound;
+    sets_host_note_handoffs(worker, (struct stamp){in_reach});
     if (!floor_is_awaited(ring))
         folding_set_bounds(ring->node->shared.store, (struct stamp){bound},
                            worker->env->wall_ms);

@@ -2,6 +2,8 @@
  * Tombstones and element stamps while W nodes are silent. shed_swarm.c has the
  * common cases.
  */
+#include "node/node.h"
+#include "sim/slow_handoff.h"
 #include "sim/squeeze.h"
 #include "sim/stories/story.h"
 #include "storage/store/eviction/policy.h"
@@ -130,6 +132,46 @@ CASE(ring_shed, no_delete_is_undone_while_memory_is_free)
     heal(&s);
     SAYS(s.sim, s.near, "GET {k}", NIL);
     SAYS(s.sim, s.near, "HGET {k}hash f", NIL);
+    sim_free(s.sim);
+}
+
+CASE(ring_shed, no_delete_is_undone_by_a_long_handoff_while_a_member_is_down)
+{
+    enum { HANDOFF_MS = 45000 };
+    struct split s = start(17, NULL);
+
+    limit_stores(&s, POLICY_NOEVICTION);
+    isolate(&s, s.far, s.stand_in);
+    SAYS_SOON(s.sim, s.far, "SET {k} older", OK);
+    (void)sim_run_for(s.sim, 1000);
+    SAYS(s.sim, s.near, "DEL {k}", ":0\r\n");
+    run_on_names(&s, s.near, "DEL {k}churn", "", 20);
+    sim_crash(s.sim, s.stand_in, false);
+    postpone_handoff(s.sim, s.far, HANDOFF_MS);
+    sim_heal(s.sim);
+    (void)sim_run_for(s.sim, HANDOFF_MS + 2000);
+    SAYS(s.sim, s.near, "GET {k}", NIL);
+    /* The member that is down does not prolong the loan. */
+    (void)sim_run_for(s.sim, HANDOFF_MS);
+    cr_expect(stats_of(&s).dead_bytes < MAX_BYTES / 10);
+    sim_free(s.sim);
+}
+
+CASE(ring_shed, tombstones_have_a_budget_without_maxmemory)
+{
+    struct split s = start(18, NULL);
+
+    for (uint32_t node = 0; node < NODES; node++) {
+        SAYS(s.sim, node, "CONFIG SET maxmemory 0", OK);
+        node_shared(sim_node(s.sim, node))->facts.memory_limit_bytes =
+            2 * MAX_BYTES;
+    }
+    sim_crash(s.sim, s.stand_in, false);
+    (void)sim_run_for(s.sim, 45000);
+    run_on_names(&s, s.near, "SET {k}churn", "x", 30);
+    run_on_names(&s, s.near, "DEL {k}churn", "", 30);
+    (void)sim_run_for(s.sim, 10000);
+    cr_expect(stats_of(&s).dead_bytes < MAX_BYTES / 10);
     sim_free(s.sim);
 }
 

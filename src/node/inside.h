@@ -239,9 +239,9 @@ struct ring {
     struct worker *running;     /* whose step this is */
     struct bus_link *answering; /* where its frame came in; NULL: tick */
     struct ring_letter *letters, *last_letter;
-    uint32_t letter_count;
-    bool has_wrote;   /* members were told */
-    bool is_hindered; /* likewise: the disk has no room */
+    _Atomic uint32_t letter_count; /* also read without the lock */
+    bool has_wrote;                /* members were told */
+    bool is_hindered;              /* likewise: the disk has no room */
     struct ring_retired *old_prefixes;
     uint64_t logged[RING_LOGGED_MAX];
     uint32_t logged_at;

@@ -82,6 +82,8 @@ ring_members_send_letters(struct worker *worker)
     struct ring *ring = worker->node->ring;
     struct ring_letter *letter;
 
+    /* This runs in every turn. The writer of a letter rouses this worker. */
+    if (LIKELY(ring->letter_count == 0)) return;
     ring_enter(worker);
     letter = ring->letters;
     ring->letters = ring->last_letter = NULL;

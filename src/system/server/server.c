@@ -406,6 +406,7 @@ start_threads(struct server *server)
 {
     server->trainer = trainer_start(server->node);
     if (server->trainer == NULL ||
+        !limit_reader_start(&server->limit_reader, node_shared(server->node)) ||
         (node_has_ring(server->node) &&
          (server->pause_meter = pause_meter_start(server->node)) == NULL))
         return report_errno("create a thread");
@@ -459,6 +460,7 @@ start_and_serve(struct server *server)
     hook_deinit(&server->hook);
     saver_stop(&server->saver);
     pause_meter_stop(server->pause_meter);
+    limit_reader_stop(&server->limit_reader);
     http_stop(server->http);
     chore_free(server->trainer);
     let_go(server->node);

@@ -133,6 +133,7 @@ server_hooks_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
+    limit_reader_tick(&server->limit_reader, clock_mono_ms());
     if (ring_watch_poll(&server->ring_watch, server->settings,
                         server->reload.directory, clock_mono_ms()))
         reload_files(server, "the ring file has changed");

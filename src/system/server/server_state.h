@@ -10,6 +10,7 @@
 #include "system/os/loop/loop.h"
 #include "system/os/process/hook.h"
 #include "system/server/identity.h"
+#include "system/server/limit_reader.h"
 #include "system/server/log_setup.h"
 #include "system/server/memory_watch.h"
 #include "system/server/reload.h"
@@ -30,6 +31,7 @@ struct server {
     struct ring_setup ring;
     struct saver saver;
     struct pause_meter *pause_meter;
+    struct limit_reader limit_reader;
     struct chore *trainer;
     struct log_setup log;
     struct tls_setup tls;

@@ -40,14 +40,42 @@ least_of_owners(const struct members *members)
     return least;
 }
 
+/* Count the primaries of this node's replica sets, which may include itself.
+ * Stop at a number at which they are unlikely to write all at once. */
+static uint32_t
+count_primaries(const struct members *members)
+{
+    enum { PRIMARIES_MAX = 16 };
+    const struct layout *layout = members_layout(members);
+    uint32_t self = members_self_number(members), count = 0;
+    uint16_t seen[PRIMARIES_MAX];
+
+    if (layout == NULL || layout->sets == NULL) return 0;
+    for (uint32_t i = 0; i < layout->sets->count && count < PRIMARIES_MAX;
+         i++) {
+        const struct ring_set *set = &layout->sets->sets[i];
+        uint16_t primary = set->members[set->preferred];
+        uint32_t at = 0;
+
+        if (ring_set_member_index(set, self) < 0) continue;
+        while (at < count && seen[at] != primary)
+            at++;
+        if (at == count) seen[count++] = primary;
+    }
+    return count;
+}
+
 void
 peer_memory_exchange(const struct cmd_env *env, const struct ring *ring,
                      struct sickness_report *own)
 {
     struct container_figures figures = container_own_figures(env);
+    uint64_t share =
+        figures.room_bytes / max_u64(count_primaries(ring_members(ring)), 1);
 
-    own->limit_bytes = figures.limit_bytes;
-    own->room_bytes = figures.room_bytes;
+    /* Primaries take the difference of the two figures for this node's data. */
+    own->limit_bytes = figures.limit_bytes - figures.room_bytes + share;
+    own->room_bytes = share;
     figures = least_of_owners(ring_members(ring));
     env->shared->peer_room_bytes = figures.room_bytes;
     env->shared->peer_limit_bytes = figures.limit_bytes;

@@ -4,7 +4,8 @@
  * A follower must take every entry, so its primary refuses what would not fit
  * there (command/container.h). Members report their memory limit, and what
  * their data leaves of it. Buffers do not count: they are gone before the
- * report arrives.
+ * report arrives. Primaries do not know of each other's writes, so a follower
+ * reports only one primary's share of its free memory.
  */
 #ifndef NODE_PEER_MEMORY_H
 #define NODE_PEER_MEMORY_H

@@ -11,8 +11,7 @@
  *
  * Each is judged by what the node uses at that moment, and is refused without
  * effect. A follower cannot refuse an entry, so its primary also judges by the
- * memory that the other owners report (node/peer_memory.h). Primaries do not
- * know of each other's writes, so together they can exceed that.
+ * memory that the other owners report (node/peer_memory.h).
  *
  * Everything fits if client-query-buffer-limit was set.
  */

@@ -28,11 +28,14 @@
     X(error_replies)                                                           \
     X(output_limit_disconnections)                                             \
     X(query_limit_disconnections)                                              \
+    X(evicted_clients)                                                         \
+    X(client_budget_pauses)                                                    \
     X(auth_failures)                                                           \
     X(denied_commands)                                                         \
     X(denied_keys)                                                             \
     X(denied_channels)                                                         \
     X(client_buffers_bytes) /* now */                                          \
+    X(clients_queued_bytes) /* now: in MULTI, or under way in the ring */      \
     X(recent_input_bytes)   /* largest buffer of one client, lately */         \
     X(recent_output_bytes)  /* likewise */                                     \
     X(turns)

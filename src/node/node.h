@@ -73,6 +73,8 @@ void worker_input(struct worker *worker, struct session *session,
                   const char *data, size_t size);
 /* Where to receive the next bytes of a large value, see session_room. */
 char *worker_room(struct worker *worker, struct session *session, size_t *room);
+/* Return true while receives should be short, because memory is scarce. */
+bool worker_is_tight(const struct worker *worker);
 /* What is to be sent now: first what was kept, then this turn's replies. At
  * most two pieces; returns how many. Borrowed until the next call. */
 uint32_t worker_output(struct worker *worker, struct session *session,

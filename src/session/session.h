@@ -15,7 +15,7 @@
  * What bounds a client's memory: the query buffer by its limit; the unsent
  * replies by SESSION_OUT_PAUSE, at which its commands stop, plus one turn's; a
  * reply of many values, and what others push to it, by
- * client-output-buffer-limit (README).
+ * client-output-buffer-limit (README). node/client_budget.h bounds the sum.
  */
 #ifndef SESSION_SESSION_H
 #define SESSION_SESSION_H
@@ -23,21 +23,22 @@
 #include "redis/command/command.h"
 #include "redis/command/splices.h"
 #include "redis/resp/parse.h"
+#include "session/holding.h"
 
 enum {
-    SESSION_BATCH_MAX = 64,          /* commands parsed ahead */
-    SESSION_BATCH_ARGS_MAX = 1024,   /* arguments copied for a batch */
-    SESSION_OUT_PAUSE = 1024 * 1024, /* unsent bytes that stop reading */
-    SESSION_STUCK_MS = 10 * 1000,    /* without reading any of them */
-    SESSION_DEADLOCK_MS = 5 * 1000,  /* ... while no more input fits either */
-    SESSION_DRAIN_MS = 30 * 1000,    /* to finish sending a refused request */
-    SESSION_TURN_MAX = 1024 * 1024,  /* reply bytes before others' turn */
-    SESSION_TURN_US = 2000,          /* time before others' turn */
-    SESSION_QUERY_KEEP = 32 * 1024,  /* a larger empty query is freed */
-    SESSION_ROOM_LEAST = 64 * 1024,  /* of a bulk: worth its own receive */
-    SESSION_ROOM_MAX = 256 * 1024,   /* bytes of it in one receive */
-    SESSION_TAKE_LEAST = 64 * 1024,  /* unsent: worth taking the buffer */
-    SESSION_OUT_KEEP = 4096,         /* of that, once all is sent */
+    SESSION_BATCH_MAX = 64,            /* commands parsed ahead */
+    SESSION_BATCH_ARGS_MAX = 1024,     /* arguments copied for a batch */
+    SESSION_OUT_PAUSE = 1024 * 1024,   /* unsent bytes that stop reading */
+    SESSION_STUCK_MS = 10 * 1000,      /* without reading any of them */
+    SESSION_DEADLOCK_MS = 5 * 1000,    /* ... while no more input fits either */
+    SESSION_DRAIN_MS = 30 * 1000,      /* to finish sending a refused request */
+    SESSION_TURN_MAX = CMD_TURN_BYTES, /* reply bytes before others' turn */
+    SESSION_TURN_US = 2000,            /* time before others' turn */
+    SESSION_QUERY_KEEP = 32 * 1024,    /* a larger empty query is freed */
+    SESSION_ROOM_LEAST = 64 * 1024,    /* of a bulk: worth its own receive */
+    SESSION_ROOM_MAX = 256 * 1024,     /* bytes of it in one receive */
+    SESSION_TAKE_LEAST = 64 * 1024,    /* unsent: worth taking the buffer */
+    SESSION_OUT_KEEP = 4096,           /* of that, once all is sent */
 };
 
 /* With `appendfsync always` replies wait until what they show is on disk. */
@@ -58,6 +59,7 @@ struct session {
     size_t query_at;    /* bytes of query already executed */
     struct buf out;     /* replies that the socket did not take yet */
     size_t out_at;      /* bytes of out already sent */
+    size_t out_pause;   /* unsent bytes that stop commands */
     size_t out_largest; /* the largest reply since out was empty */
     int64_t out_soft_since_ms; /* over the soft limit since; 0: not */
     struct buf held;           /* what a WAITING command has already replied */
@@ -91,6 +93,8 @@ struct session {
     bool was_direct;        /* the last input ended a direct_set */
     struct direct_set *direct_set; /* node/direct_set.c owns it; may be NULL */
     size_t supplied_bytes; /* of the next command, that are not in `query` */
+
+    struct holding holding;
 
     uint64_t sync_position; /* that WAITAOF waits for */
     int64_t sync_until_ms;  /* its deadline; 0: it does not wait */
@@ -130,6 +134,10 @@ bool session_is_done(const struct session *session);
  * wait to be read, above the query buffer's limit. Always true while draining.
  */
 bool session_may_read(const struct session *session);
+
+/* Run no command while so many bytes are unsent; with 0, none at all. The usual
+ * value is SESSION_OUT_PAUSE. */
+void session_pause_at(struct session *session, size_t unsent_bytes);
 
 /* After the loop sent `sent` bytes of out followed by `fresh` (NULL: nothing):
  * keeps the rest, by a copy or by taking the buffer out of `fresh`. Checks the

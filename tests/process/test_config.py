@@ -84,7 +84,7 @@ def test_refusals(folder):
           "a typo is told with file, line and suggestion", out)
     check(f"{path}:3: " in out and "between 0 and 65535" in out,
           "all problems are told at once", out)
-    for line in ("maxmemory-clients 1gb", "mptcp yes"):
+    for line in ("socket-mark-id 1", "mptcp yes"):
         path = write(folder, "later.conf", line + "\n")
         out = refusal(folder, path)
         check(f"{path}:1: " in out and "not supported yet" in out, line, out)

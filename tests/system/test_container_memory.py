@@ -11,6 +11,7 @@ import pytest
 import redis
 
 from harness import SERVER, pairs, run, wait_for
+from resp import Client, command
 
 MIB = 1 << 20
 LIMIT = 192 * MIB
@@ -20,15 +21,20 @@ WRITE_MANY = "for i = 1, ARGV[2] do redis.call('SET', 'k' .. i, ARGV[1]) end"
 PREFIXES = "", "redis.call('INFO', 'none') "
 
 
+def resize(node, limit):
+    groups = node.dir.with_suffix(".groups")
+    (groups / "memory").mkdir(parents=True, exist_ok=True)
+    for name in "memory.max", "memory/memory.limit_in_bytes":
+        (groups / name).write_text(f"{limit}\n")
+    return groups
+
+
 def confine(node, limit=LIMIT, server=SERVER):
     if re.search(b"__[at]san_init", SERVER.read_bytes()):
         pytest.skip("a sanitizer needs more memory")
     if run("unshare", "-m", "true").returncode:
         pytest.skip("needs a mount namespace")
-    groups = node.dir.with_suffix(".groups")
-    (groups / "memory").mkdir(parents=True, exist_ok=True)
-    for name in "memory.max", "memory/memory.limit_in_bytes":
-        (groups / name).write_text(f"{limit}\n")
+    groups = resize(node, limit)
     node.server = groups / "server"
     node.server.write_text(f"""#!/bin/sh
 exec unshare -m sh -ec 'mount --bind {groups} /sys/fs/cgroup
@@ -181,6 +187,46 @@ def test_what_containers_of_512_mib_take(make_ring):
             lambda key: attempt(ring[key % 3], "SET", key, value[:4 * MIB]),
             range(30))) == {None}
     assert max(map(peak, ring)) < limit
+
+
+@pytest.mark.full
+def test_large_writes_that_arrive_together_take_turns(make_ring):
+    """So they do on a busy machine, where all senders count as slow."""
+    limit, value = 512 * MIB, os.urandom(4 * MIB)
+    ring = with_spare(make_ring, limit).start()
+    fill(ring[0], limit)
+    clients = [Client(ring[key % 3].connect()) for key in range(30)]
+    for key, client in enumerate(clients):
+        client.sock.sendall(command("SET", key, value)[:-3])
+    for client in clients:
+        client.sock.sendall(value[-1:] + b"\r\n")
+    assert {client.reply() for client in clients} == {"+OK"}
+    assert max(map(peak, ring)) < limit
+
+
+@pytest.mark.full
+def test_a_follower_divides_its_memory_among_its_primaries(make_ring):
+    ring, value = make_ring(5, *CACHE), os.urandom(7 * MIB)
+    for node in ring:
+        confine(node, 128 * MIB)
+    fill(ring.start()[0], 256 * MIB)
+    # Its copies would fit any one node, but not once for each primary.
+    wait_for(lambda: all(attempt(node, "SET", "key", value, "XX")
+                         for node in ring))
+    wait_for(lambda: not attempt(ring[0], "SET", "key", value[:2 * MIB]))
+
+
+@pytest.mark.full
+def test_a_node_follows_a_resized_container(make_node):
+    node, value = confine(make_node(), 64 * MIB).start(), os.urandom(40 * MIB)
+    node.call("CONFIG", "SET", "maxmemory", "200mb")
+    assert attempt(node, "SET", "large", value)
+    resize(node, 512 * MIB)
+    wait_for(lambda: attempt(node, "SET", "large", value) is None)
+    resize(node, 100 * MIB)
+    wait_for(lambda: "from 512 to 100 MiB" in node.log())
+    assert attempt(node, "SET", "other", value)
+    assert node.info()["maxmemory"] == 200 * MIB
 
 
 @pytest.mark.full

@@ -48,9 +48,9 @@ count_replies(struct coord *coord, struct buf *list)
     return bytes;
 }
 
-bool
-large_reads_reach(const struct coord *coord, const struct cmd_call *call,
-                  size_t least)
+static bool
+reaches(const struct coord *coord, const struct cmd_call *call, size_t least,
+        bool any_type)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -58,8 +58,23 @@ large_reads_reach(const struct coord *coord, const struct cmd_call *call,
 
     if (call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) return false;
     for (uint32_t i = 0; i < count && bytes < least; i++)
-        bytes += large_values_peek(coord->store, &keys[i]);
+        bytes += large_values_peek(coord->store, &keys[i], any_type);
     return bytes >= least;
+}
+
+bool
+large_reads_reach(const struct coord *coord, const struct cmd_call *call,
+                  size_t least)
+{
+    return reaches(coord, call, least, false);
+}
+
+/* Another reply would only add to what its client has not read yet. */
+static bool
+is_client_full(const struct coord *coord, const struct op *op)
+{
+    return coord->env->limits.is_tight && op->asker.client != NULL &&
+           op->asker.client->out_used > 0;
 }
 
 bool
@@ -67,8 +82,9 @@ large_reads_must_wait(struct coord *coord, struct op *op,
                       const struct cmd_call *call)
 {
     struct large_reads *reads = &coord->ordered.large_reads;
-    bool is_link_full =
-        op->asker.link != NULL && link_unsent(op->asker.link) > UNSENT_MAX;
+    bool is_asker_full = op->asker.link != NULL
+                             ? link_unsent(op->asker.link) > UNSENT_MAX
+                             : is_client_full(coord, op);
     bool is_spent =
         reads->replies.used > 0 && count_replies(coord, &reads->replies) >=
                                        buffer_budget_bytes(coord->env);
@@ -76,10 +92,10 @@ large_reads_must_wait(struct coord *coord, struct op *op,
                      op->serial > reads->held_serial;
 
     if (op->serial == reads->held_serial) reads->held_until_ms = 0;
-    if (LIKELY(!is_link_full && !is_spent && !is_behind) ||
-        !large_reads_reach(coord, call, BUFFER_BUDGET_FROM))
+    if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
+        !reaches(coord, call, BUFFER_BUDGET_FROM, true))
         return false;
-    if (!is_link_full && !is_behind) {
+    if (!is_asker_full && !is_behind) {
         reads->held_serial = op->serial;
         reads->held_until_ms = coord_now(coord) + HELD_MS;
     }

@@ -1,10 +1,10 @@
 /*
- * large_reads.h - let reads of large strings take turns.
+ * large_reads.h - let reads of large values take turns.
  *
  * A reply is a copy of its value, which waits for the read's confirmation and
  * then for its link. So such a read looks its key up only while the worker's
  * large replies fit its budget (command/buffer_budget.h), and while its link
- * has little to send.
+ * has little to send. A part of a collection counts as all of it.
  */
 #ifndef COORD_ONE_SET_LARGE_READS_H
 #define COORD_ONE_SET_LARGE_READS_H

@@ -21,14 +21,22 @@ buffer_budget_bytes(const struct cmd_env *env)
     return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
 }
 
-/* Return the size of the client buffers of all workers. */
+/* Return what a worker's clients hold: buffers, and queued commands. */
+static inline uint64_t
+buffer_budget_of_worker(const struct cmd_env *env)
+{
+    return metric_get(&env->metrics.client_buffers_bytes) +
+           metric_get(&env->metrics.clients_queued_bytes);
+}
+
+/* The same for all workers. */
 static inline uint64_t
 buffer_budget_held(const struct cmd_shared *shared)
 {
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < shared->worker_count; i++)
-        bytes += metric_get(&shared->envs[i].metrics.client_buffers_bytes);
+        bytes += buffer_budget_of_worker(&shared->envs[i]);
     return bytes;
 }
 

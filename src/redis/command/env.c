@@ -19,8 +19,12 @@ enum {
     AHEAD_LEAST = 16 << 20, /* for unread pipelines; see ahead_limit() */
     AHEAD_CONFIGURED = 128 << 20,
     BUFFER_LEAST = 64 << 20, /* of the limits, however little memory is free */
-    SESSION_BYTES = 1536,    /* of an idle connection without TLS */
-    CLOCK_US = 500,          /* cmd_limits.clock_ticks */
+    REPLY_LEAST = 8 << 20,   /* likewise, beside the data of a full node */
+    REPLY_SLACK = 16 << 20,  /* the freed blocks behind a growing reply */
+    CLIENTS_LEAST = 128 << 10, /* of maxmemory-clients, as in Redis */
+    CLIENTS_LEAST_SHARE = 32,  /* of the limit, if maxmemory leaves nothing */
+    SESSION_BYTES = 1536,      /* of an idle connection without TLS */
+    CLOCK_US = 500,            /* cmd_limits.clock_ticks */
 };
 
 void
@@ -31,6 +35,8 @@ cmd_env_init(struct cmd_env *env, struct cmd_shared *shared, uint32_t worker)
     env->hot_sampler.rng.state = worker;
     env->stats = mem_must_zero(cmd_count() * sizeof(*env->stats));
     env->slots = mem_must_array(NULL, SLOT_COUNT, sizeof(*env->slots));
+    env->limits.turn_bytes = CMD_TURN_BYTES;
+    env->limits.keeps_buffers = true;
     cmd_env_refresh(env);
 }
 
@@ -122,14 +128,62 @@ affordable_bytes(const struct cmd_env *env)
                    spare_bytes(env) / (env->router != NULL ? 4 : 2));
 }
 
-/* The unread pipelines of all workers share one budget. In each tick a worker
- * may take its part of what is left, so one pipeline can get nearly all. */
+/* Return the host's memory beyond the data. Unlike spare_bytes(), it does not
+ * shrink while buffers take a full node above maxmemory. */
 static uint64_t
-ahead_limit(const struct cmd_env *env, uint64_t held)
+beyond_data_bytes(const struct cmd_shared *shared)
+{
+    uint64_t limit = shared->facts.memory_limit_bytes;
+    uint64_t most = (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY);
+    uint64_t used;
+
+    if (limit == 0) return INT64_MAX;
+    used = (uint64_t)store_used_bytes(shared->store);
+    if (most > 0) used = min_u64(used, most);
+    return limit - min_u64(limit, used);
+}
+
+/* The other half is for copies, for links and for what cannot wait. */
+static uint64_t
+clients_limit(const struct cmd_shared *shared)
+{
+    int64_t bytes = settings_int(shared->settings, SETTING_MAXMEMORY_CLIENTS);
+
+    if (bytes < 0) /* a percentage */
+        bytes =
+            settings_int(shared->settings, SETTING_MAXMEMORY) / 100 * -bytes;
+    if (bytes == 0)
+        bytes = (int64_t)max_u64(beyond_data_bytes(shared) / 2,
+                                 shared->facts.memory_limit_bytes /
+                                     CLIENTS_LEAST_SHARE);
+    return max_u64((uint64_t)bytes, CLIENTS_LEAST);
+}
+
+/* Return the size of a reply whose copies fit beside the data. */
+static uint64_t
+reply_limit(const struct cmd_env *env)
+{
+    uint64_t bytes = beyond_data_bytes(env->shared);
+
+    if (env->shared->facts.memory_limit_bytes == 0) return INT64_MAX;
+    return max_u64(REPLY_LEAST,
+                   env->router != NULL
+                       ? bytes / 4
+                       : (bytes - min_u64(bytes, REPLY_SLACK)) / 2);
+}
+
+/* Unread pipelines are read ahead only so far. In each tick a worker may take
+ * its part of what is left, so one pipeline can get nearly all. */
+static uint64_t
+ahead_limit(const struct cmd_env *env)
 {
     const struct settings *settings = env->shared->settings;
     uint64_t budget = max_u64(AHEAD_LEAST, spare_bytes(env) / 2);
+    uint64_t held = 0;
 
+    /* A pipeline's commands under way must not shorten it. */
+    for (uint32_t i = 0; i < env->shared->worker_count; i++)
+        held += metric_get(&env->shared->envs[i].metrics.client_buffers_bytes);
     if (settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
         budget = min_u64(
             budget, max_u64(AHEAD_CONFIGURED, 2 * env->limits.query_bytes));
@@ -163,7 +217,8 @@ refresh_buffer_limits(struct cmd_env *env)
         (uint64_t)settings_int(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT);
     if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
         limits->query_bytes = min_u64(limits->query_bytes, affordable);
-    limits->ahead_bytes = ahead_limit(env, held);
+    limits->ahead_bytes = ahead_limit(env);
+    limits->clients_bytes = clients_limit(env->shared);
     if (env->worker == 0)
         store_note_clients(env->shared->store,
                            held + connection_bytes(env->shared));
@@ -171,8 +226,8 @@ refresh_buffer_limits(struct cmd_env *env)
     limits->out_normal = out_limit(settings, OUTPUT_NORMAL);
     limits->is_out_implied = limits->out_normal.hard_bytes == 0;
     if (limits->is_out_implied)
-        limits->out_normal.hard_bytes =
-            min_u64(affordable, reply_size_limit(env, true));
+        limits->out_normal.hard_bytes = min_u64(
+            min_u64(affordable, reply_limit(env)), reply_size_limit(env, true));
 }
 
 /* A threshold of -1 turns its log off, and is the greatest when unsigned. */

@@ -62,7 +62,8 @@ large_values_receive(struct large_offer *offer, struct bytes part)
 }
 
 size_t
-large_values_peek(struct store *store, const struct store_key *key)
+large_values_peek(struct store *store, const struct store_key *key,
+                  bool any_type)
 {
     struct place place;
     size_t size = 0;
@@ -71,6 +72,8 @@ large_values_peek(struct store *store, const struct store_key *key)
     place = lookup_key(store, key).place;
     if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
         size = codec_plain_bytes(place_object(place));
+    else if (place.bucket != NULL && any_type)
+        size = object_total_bytes(place_object(place));
     store_unlock(store, key->slot);
     return size;
 }

@@ -199,6 +199,7 @@ CASE(session, a_pipeline_without_memory_ends_with_an_error)
 
     talk_start(&talk, 1);
     node_shared(talk.node)->facts.memory_limit_bytes = 1;
+    talk_set(&talk, SETTING_MAXMEMORY_CLIENTS, "1gb"); /* it would close one */
     talk_time(&talk, 1000);
     worker_tick(node_worker(talk.node, 0), 0);
     /* The first takes the whole budget. */

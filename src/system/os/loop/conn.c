@@ -425,8 +425,11 @@ static void
 read_tls(struct loop *loop, struct conn *conn)
 {
     char *to = loop->input + TLS_RECORD_BYTES;
-    ssize_t got =
-        recv(conn->source.fd, to, LOOP_INPUT_BYTES - TLS_RECORD_BYTES, 0);
+    ssize_t got = recv(conn->source.fd, to,
+                       worker_is_tight(loop->worker)
+                           ? TLS_RECORD_BYTES
+                           : LOOP_INPUT_BYTES - TLS_RECORD_BYTES,
+                       0);
     struct bytes plain;
 
     if (got < 0 && errno != EAGAIN && errno != EINTR) {

@@ -563,8 +563,8 @@ info_stats(struct info *info)
             (int64_t)scripting_stats(info->call).evicted_scripts);
     put_int(info, "busy_scripts",
             (int64_t)scripting_stats(info->call).busy_count);
-    put_fixed(info, "evicted_clients:0\r\n"
-                    "total_eviction_exceeded_time:0\r\n"
+    put_int(info, "evicted_clients", (int64_t)SUM(info, evicted_clients));
+    put_fixed(info, "total_eviction_exceeded_time:0\r\n"
                     "current_eviction_exceeded_time:0\r\n");
     put_int(info, "keyspace_hits", (int64_t)SUM(info, keyspace_hits));
     put_int(info, "keyspace_misses", (int64_t)SUM(info, keyspace_misses));
@@ -600,6 +600,8 @@ info_stats(struct info *info)
             (int64_t)SUM(info, query_limit_disconnections));
     put_int(info, "client_output_buffer_limit_disconnections",
             (int64_t)SUM(info, output_limit_disconnections));
+    put_int(info, "client_budget_pauses",
+            (int64_t)SUM(info, client_budget_pauses));
     put_int(info, "acl_access_denied_auth", (int64_t)SUM(info, auth_failures));
     put_int(info, "acl_access_denied_cmd", (int64_t)SUM(info, denied_commands));
     put_int(info, "acl_access_denied_key", (int64_t)SUM(info, denied_keys));

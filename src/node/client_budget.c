@@ -1,0 +1,559 @@
+/*
+ * Each worker judges only its own clients, by the total of all workers. It
+ * reads that total in each tick, and whenever its own part has moved by a step.
+ *
+ * Lack of progress is counted in ticks. So the time in which the worker itself
+ * could not run is not held against its clients.
+ */
+#include "node/client_budget.h"
+
+#include "node/services/service/api.h"
+#include "redis/command/buffer_budget.h"
+#include "redis/command/container.h"
+
+enum {
+    STEP_BYTES = 1 << 20,
+    STEP_SHARE = 8,        /* of the budget, if that is less */
+    RUNNING_SHARE = 8,     /* of the budget, for large requests in the ring */
+    PROGRESS_BYTES = 4096, /* a trickle is no progress */
+    STUCK_TICKS = 20,
+    TIGHT_RECEIVE_BYTES = 4096,
+    PUSHED_FLAGS = CLIENT_SUBSCRIBED | CLIENT_MONITOR | CLIENT_TRACKING,
+};
+
+enum pressure { EASY, TIGHT, URGENT, CRITICAL };
+
+struct budget {
+    struct chain holders;  /* oldest first */
+    struct chain waiters;  /* for input or a reply, in order of arrival */
+    struct chain starters; /* HOLDING_AWAITS_START, likewise */
+    uint32_t holder_count;
+    struct session *favoured;
+    uint64_t favoured_commands; /* its count when it was chosen */
+    int64_t served_ms; /* released clients need a turn to take their memory */
+    /* As of the last look(). */
+    uint64_t own_bytes, total_bytes;
+    enum pressure pressure;
+};
+
+#define HOLDER(link) CONTAINER_OF(link, struct session, holding.in_holders)
+#define WAITER(link) CONTAINER_OF(link, struct session, holding.in_waiters)
+
+static struct budget *
+budget_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_CLIENT_BUDGET);
+}
+
+static struct worker *
+worker_of(const struct cmd_env *env)
+{
+    return node_worker(env->shared->host_self, env->worker);
+}
+
+static struct session *
+session_of(struct client *client)
+{
+    return CONTAINER_OF(client, struct session, client);
+}
+
+/* ---- the total ---- */
+
+/* Measuring also returns the pages that growing buffers have left behind. */
+static enum pressure
+pressure_of(const struct cmd_env *env, uint64_t total)
+{
+    uint64_t most = env->limits.clients_bytes;
+
+    if (total < most / 2) return EASY;
+    if (container_room(env, 0, most / 4) < most / 8) return CRITICAL;
+    if (total < most) return EASY;
+    return total - most < most / 2 ? TIGHT : URGENT;
+}
+
+static void
+look(struct worker *worker)
+{
+    struct budget *budget = budget_of(worker);
+    struct cmd_env *env = worker_env(worker);
+    struct cmd_limits *limits = &env->limits;
+
+    budget->own_bytes = buffer_budget_of_worker(env);
+    budget->total_bytes = buffer_budget_held(env->shared);
+    budget->pressure = pressure_of(env, budget->total_bytes);
+    limits->is_tight = budget->pressure != EASY;
+    limits->keeps_buffers = budget->total_bytes < limits->clients_bytes / 4;
+    limits->turn_bytes =
+        limits->is_tight ? BUFFER_BUDGET_FROM - 1 : CMD_TURN_BYTES;
+}
+
+static bool
+has_moved(const struct cmd_env *env, uint64_t from, uint64_t to)
+{
+    return max_u64(from, to) - min_u64(from, to) >=
+           min_u64(STEP_BYTES, env->limits.clients_bytes / STEP_SHARE);
+}
+
+/* ---- holders ---- */
+
+static void
+list(struct budget *budget, struct session *session)
+{
+    struct holding *holding = &session->holding;
+
+    if (holding->is_listed) return;
+    holding->is_listed = true;
+    holding->idle_ticks = 0;
+    holding->moved_bytes = session->client.net_in + session->client.net_out;
+    chain_append(&budget->holders, &holding->in_holders);
+    budget->holder_count++;
+}
+
+static void
+end_wait(struct session *session)
+{
+    if (session->holding.wait == HOLDING_GOES_ON) return;
+    chain_remove(&session->holding.in_waiters);
+    session->holding.wait = HOLDING_GOES_ON;
+}
+
+static void
+unlist(struct budget *budget, struct session *session)
+{
+    struct holding *holding = &session->holding;
+
+    if (!holding->is_listed) return;
+    end_wait(session);
+    chain_remove(&holding->in_holders);
+    budget->holder_count--;
+    holding->is_listed = holding->is_refused = holding->runs_large = false;
+    if (budget->favoured == session) budget->favoured = NULL;
+    session_pause_at(session, SESSION_OUT_PAUSE);
+}
+
+/* A request counts with its announced size. */
+static uint64_t
+input_bytes(const struct session *session)
+{
+    return max_u64(holding_input_bytes(session),
+                   resp_parser_wants(&session->parser));
+}
+
+static struct session *
+oldest_sender(struct budget *budget)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &budget->holders) {
+        if (2 * input_bytes(HOLDER(link)) > holding_bytes(HOLDER(link)))
+            return HOLDER(link);
+    }
+    return NULL;
+}
+
+static bool
+is_exempt(struct budget *budget, const struct session *session)
+{
+    return session == budget->favoured || session == oldest_sender(budget);
+}
+
+/* ---- closing ---- */
+
+/* Return what the client holds because it does not read, or does not send. */
+static uint64_t
+blamed_bytes(const struct session *session)
+{
+    if (session->holding.is_refused) return holding_bytes(session);
+    return session_may_read(session) && session->client.ops == NULL &&
+                   !(session->client.flags & CLIENT_WAITING)
+               ? holding_input_bytes(session)
+               : 0;
+}
+
+static bool
+is_stuck(const struct budget *budget, const struct session *session)
+{
+    const struct holding *holding = &session->holding;
+
+    if (budget->pressure == TIGHT) return holding->idle_ticks > STUCK_TICKS;
+    if (holding->idle_ticks > 1) return true;
+    return holding->is_refused && (budget->pressure == CRITICAL ||
+                                   (session->client.flags & PUSHED_FLAGS));
+}
+
+/* A single reply may exceed the budget, as that of a write does. Closing its
+ * reader would lose the data, so that needs the full patience. */
+static bool
+is_lone_reader(const struct budget *budget, const struct session *session)
+{
+    return !(session->client.flags & PUSHED_FLAGS) &&
+           session->holding.idle_ticks <= STUCK_TICKS &&
+           holding_bytes(session) > budget->total_bytes / 2;
+}
+
+static struct session *
+find_victim(struct budget *budget, uint64_t most)
+{
+    const struct session *oldest = oldest_sender(budget);
+    uint64_t much =
+        min_u64(BUFFER_BUDGET_FROM, most / 2 / (budget->holder_count + 1));
+    struct session *victim = NULL;
+    uint64_t worst = 0;
+    struct chain *link;
+
+    CHAIN_FOR(link, &budget->holders) {
+        struct session *session = HOLDER(link);
+        uint64_t bytes = blamed_bytes(session);
+        uint64_t score =
+            bytes * (1 + min_u64(session->holding.idle_ticks, STUCK_TICKS));
+
+        if (bytes < much || score <= worst || session == oldest ||
+            (session->client.flags & (CLIENT_NO_EVICT | CLIENT_KILLED)) ||
+            !is_stuck(budget, session) || is_lone_reader(budget, session))
+            continue;
+        victim = session;
+        worst = score;
+    }
+    return victim;
+}
+
+static void
+evict(struct worker *worker, struct session *session)
+{
+    unlist(budget_of(worker), session);
+    holding_evict(session, worker_env(worker));
+    worker_wake(worker, session);
+}
+
+/* Close clients while the pressure is at least `from`. Input is freed only at
+ * the end of the turn, so this stops early rather than close too many. */
+static void
+reclaim(struct worker *worker, enum pressure from)
+{
+    struct budget *budget = budget_of(worker);
+    uint64_t most = worker_env(worker)->limits.clients_bytes, closing = 0;
+
+    while (budget->pressure >= from &&
+           (closing == 0 || budget->total_bytes >= most + closing)) {
+        struct session *victim = find_victim(budget, most);
+
+        if (victim == NULL) return;
+        closing += holding_input_bytes(victim);
+        evict(worker, victim);
+        look(worker);
+    }
+}
+
+void
+client_budget_note(struct cmd_env *env, struct client *client, bool has_grown)
+{
+    struct worker *worker = worker_of(env);
+    struct budget *budget = budget_of(worker);
+    struct session *session = session_of(client);
+
+    if (client->flags & CLIENT_KILLED) return;
+    if (holding_bytes(session) >= HOLDING_LEAST) list(budget, session);
+    if (has_moved(env, budget->own_bytes, buffer_budget_of_worker(env))) {
+        look(worker);
+        if (has_grown) reclaim(worker, URGENT);
+    }
+    /* A message to many subscribers is copied before any socket is tried. */
+    if (budget->pressure == CRITICAL && has_grown &&
+        session->holding.is_listed && (client->flags & PUSHED_FLAGS) &&
+        !(client->flags & CLIENT_NO_EVICT))
+        evict(worker, session);
+}
+
+/* ---- waiting ---- */
+
+static void
+poll_soon(struct worker *worker)
+{
+    worker_request_steps_at(worker, worker_env(worker)->now_ms + 1);
+}
+
+static void
+begin_wait(struct worker *worker, struct session *session,
+           enum holding_wait wait)
+{
+    struct budget *budget = budget_of(worker);
+
+    end_wait(session);
+    list(budget, session);
+    session->holding.wait = (uint8_t)wait;
+    chain_append(wait == HOLDING_AWAITS_START ? &budget->starters
+                                              : &budget->waiters,
+                 &session->holding.in_waiters);
+    if (wait != HOLDING_AWAITS_INPUT) session_pause_at(session, 0);
+    metric_add(&worker_env(worker)->metrics.client_budget_pauses, 1);
+    poll_soon(worker);
+}
+
+static void
+release(struct worker *worker, struct session *session)
+{
+    end_wait(session);
+    session_pause_at(session, SESSION_OUT_PAUSE);
+    worker_wake(worker, session);
+}
+
+static void
+favour(struct budget *budget, struct session *session)
+{
+    list(budget, session);
+    budget->favoured = session;
+    budget->favoured_commands = session->client.commands;
+}
+
+/* Return true if the client may take more of a tight budget. */
+static bool
+may_grow(struct budget *budget, struct session *session)
+{
+    if (is_exempt(budget, session)) return true;
+    if (budget->favoured != NULL || !chain_is_empty(&budget->waiters))
+        return false;
+    favour(budget, session);
+    return true;
+}
+
+static void
+serve_waiters(struct worker *worker)
+{
+    struct budget *budget = budget_of(worker);
+    uint64_t most = worker_env(worker)->limits.clients_bytes;
+    uint64_t count = budget->pressure == EASY && budget->total_bytes < most
+                         ? 1 + (most - budget->total_bytes) / STEP_BYTES
+                         : 0;
+
+    if (budget->favoured == NULL && !chain_is_empty(&budget->waiters)) {
+        favour(budget, WAITER(budget->waiters.next));
+        release(worker, budget->favoured);
+    }
+    for (; count > 0 && !chain_is_empty(&budget->waiters); count--)
+        release(worker, WAITER(budget->waiters.next));
+}
+
+bool
+client_budget_admits_reply(struct cmd_env *env, struct client *client)
+{
+    struct worker *worker = worker_of(env);
+    struct budget *budget = budget_of(worker);
+    struct session *session = session_of(client);
+
+    if (may_grow(budget, session)) return true;
+    begin_wait(worker, session, HOLDING_AWAITS_REPLY);
+    return false;
+}
+
+bool
+client_budget_allows_room(struct worker *worker, struct session *session,
+                          size_t *room)
+{
+    if (session->direct_set != NULL ||
+        (session->holding.is_listed && is_exempt(budget_of(worker), session)))
+        return true;
+    *room = min_u64(*room, TIGHT_RECEIVE_BYTES);
+    return false;
+}
+
+/* With `has_more`, the bytes are replies that wait for a slow reader. */
+static bool
+has_space_to_start(struct worker *worker)
+{
+    const struct cmd_env *env = worker_env(worker);
+    uint64_t bytes = 0;
+    struct chain *link;
+
+    CHAIN_FOR(link, &budget_of(worker)->holders) {
+        const struct session *session = HOLDER(link);
+
+        if (session->holding.runs_large && !session->has_more)
+            bytes += session->client.op_bytes;
+    }
+    return bytes < env->limits.clients_bytes / RUNNING_SHARE /
+                       env->shared->worker_count;
+}
+
+bool
+client_budget_admits_request(struct cmd_env *env, struct client *client)
+{
+    struct worker *worker = worker_of(env);
+    struct budget *budget = budget_of(worker);
+    struct session *session = session_of(client);
+
+    if (!session->holding.may_start &&
+        !(chain_is_empty(&budget->starters) && has_space_to_start(worker))) {
+        begin_wait(worker, session, HOLDING_AWAITS_START);
+        return false;
+    }
+    list(budget, session);
+    session->holding.runs_large = true;
+    return true;
+}
+
+static void
+serve_starter(struct worker *worker)
+{
+    struct budget *budget = budget_of(worker);
+    struct session *session;
+
+    if (chain_is_empty(&budget->starters) || !has_space_to_start(worker))
+        return;
+    session = WAITER(budget->starters.next);
+    session->holding.may_start = session->holding.runs_large = true;
+    release(worker, session);
+}
+
+/* A transaction, and a pipeline that is not read yet, count as one command. */
+static bool
+has_used_favour(const struct budget *budget, const struct session *session)
+{
+    return session->client.commands != budget->favoured_commands &&
+           session->client.multi == NULL && session->out.used == 0;
+}
+
+/* Decide whether a holder is read from, and whether its commands run. */
+static void
+throttle(struct worker *worker, struct session *session)
+{
+    struct budget *budget = budget_of(worker);
+    const struct client *client = &session->client;
+    uint64_t much =
+        budget->pressure >= URGENT ? HOLDING_LEAST : BUFFER_BUDGET_FROM;
+    size_t pause = SESSION_OUT_PAUSE;
+
+    if (session->holding.wait > HOLDING_AWAITS_INPUT) return;
+    if (budget->pressure != EASY) {
+        /* A direct SET has all of its memory already. */
+        bool wants_input =
+            session->direct_set == NULL && input_bytes(session) >= much;
+        uint64_t expected =
+            client->op_bytes + client->op_count * client->op_largest;
+
+        if (wants_input && session->holding.wait == HOLDING_GOES_ON &&
+            session_may_read(session) && !may_grow(budget, session))
+            begin_wait(worker, session, HOLDING_AWAITS_INPUT);
+        if (!wants_input || session == oldest_sender(budget)) end_wait(session);
+        pause = client->ops != NULL && expected >= much ? 0 : much;
+    }
+    session_pause_at(session, pause);
+}
+
+void
+client_budget_update(struct worker *worker, struct session *session)
+{
+    struct budget *budget = budget_of(worker);
+    struct holding *holding = &session->holding;
+    bool was_favoured = budget->favoured == session;
+
+    if (session->client.flags & CLIENT_KILLED) return;
+    holding->may_start = false;
+    if (session->client.op_bytes <= CONTAINER_LARGE)
+        holding->runs_large = false;
+    if (was_favoured && has_used_favour(budget, session))
+        budget->favoured = NULL;
+    if (holding->wait > HOLDING_AWAITS_INPUT ||
+        max_u64(holding_bytes(session), input_bytes(session)) >=
+            HOLDING_LEAST) {
+        list(budget, session);
+        holding->is_refused =
+            session->out.used > 0 && session->hold == HOLD_NONE;
+        throttle(worker, session);
+    } else if (budget->favoured != session || !session->is_stalled) {
+        unlist(budget, session);
+    }
+    if (was_favoured && budget->favoured == NULL) serve_waiters(worker);
+}
+
+void
+client_budget_forget(struct worker *worker, struct session *session)
+{
+    unlist(budget_of(worker), session);
+}
+
+/* ---- the service ---- */
+
+static void
+start(struct node *node, const struct node_config *config)
+{
+    (void)config;
+    for (uint32_t i = 0; i < node_worker_count(node); i++) {
+        struct budget *budget = budget_of(node_worker(node, i));
+
+        chain_init(&budget->holders);
+        chain_init(&budget->waiters);
+        chain_init(&budget->starters);
+    }
+}
+
+static void
+note_progress(struct session *session, int64_t now_ms)
+{
+    struct holding *holding = &session->holding;
+    uint64_t moved = session->client.net_in + session->client.net_out;
+
+    if (holding->wait != HOLDING_GOES_ON && !holding->is_refused)
+        session->client.last_ms = now_ms; /* not idle, for `timeout` */
+    if (moved - holding->moved_bytes >= PROGRESS_BYTES ||
+        blamed_bytes(session) == 0) {
+        holding->moved_bytes = moved;
+        holding->idle_ticks = 0;
+    } else if (holding->idle_ticks < UINT32_MAX) {
+        holding->idle_ticks++;
+    }
+}
+
+static void
+tick(struct worker *worker)
+{
+    struct budget *budget = budget_of(worker);
+    struct chain *link;
+
+    look(worker);
+    CHAIN_FOR(link, &budget->holders) {
+        struct session *session = HOLDER(link);
+        size_t pause = session->out_pause;
+        uint8_t wait = session->holding.wait;
+
+        note_progress(session, worker_env(worker)->now_ms);
+        throttle(worker, session);
+        if (pause != session->out_pause || wait != session->holding.wait)
+            worker_wake(worker, session);
+    }
+    reclaim(worker, TIGHT);
+    /* A silent one must not hold up the waiters. If too many follow it, the
+     * pressure becomes urgent, and they are closed sooner. */
+    if (budget->favoured != NULL &&
+        budget->favoured->holding.idle_ticks >
+            (budget->pressure <= TIGHT ? 1 : STUCK_TICKS))
+        budget->favoured = NULL;
+}
+
+/* Other workers free memory without telling this one, so waiters poll. */
+static bool
+step(struct worker *worker)
+{
+    struct budget *budget = budget_of(worker);
+    const struct cmd_env *env = worker_env(worker);
+
+    if (chain_is_empty(&budget->waiters) && chain_is_empty(&budget->starters))
+        return false;
+    if (budget->served_ms != env->now_ms) {
+        budget->served_ms = env->now_ms;
+        if (has_moved(env, budget->total_bytes,
+                      buffer_budget_held(env->shared)))
+            look(worker);
+        serve_waiters(worker);
+        serve_starter(worker);
+    }
+    poll_soon(worker);
+    return false;
+}
+
+const struct service client_budget_service = {
+    .id = SERVICE_CLIENT_BUDGET,
+    .worker_bytes = sizeof(struct budget),
+    .start = start,
+    .tick = tick,
+    .step = step,
+};

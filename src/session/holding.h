@@ -1,0 +1,61 @@
+/*
+ * holding.h - the memory that one client holds, for the budget that all clients
+ * share (node/client_budget.h), and the limit on one request.
+ */
+#ifndef SESSION_HOLDING_H
+#define SESSION_HOLDING_H
+
+#include "base/chain.h"
+#include "redis/command/command.h"
+
+struct session;
+
+/* The budget ignores a client that holds less, so small commands pay nothing.
+ */
+enum { HOLDING_LEAST = 8 * 1024 };
+
+enum holding_wait {
+    HOLDING_GOES_ON,
+    HOLDING_AWAITS_INPUT, /* space for the rest of its requests */
+    HOLDING_AWAITS_REPLY, /* space for the reply of its next read */
+    HOLDING_AWAITS_START, /* the end of other large requests in the ring */
+};
+
+struct holding {
+    size_t queued_bytes; /* counted in clients_queued_bytes */
+    size_t direct_bytes; /* the value of its direct_set */
+
+    /* node/client_budget.c owns the rest. */
+    struct chain in_holders, in_waiters;
+    uint64_t moved_bytes; /* traffic until its last progress */
+    uint32_t idle_ticks;  /* since then */
+    uint8_t wait;         /* enum holding_wait */
+    bool is_listed;       /* in_holders is in use */
+    bool is_refused;      /* its socket did not take all of the last send */
+    bool may_start;       /* its HOLDING_AWAITS_START has just ended */
+    bool runs_large;      /* a large request is under way in the ring */
+};
+
+/* Return the memory for requests that have not run yet. */
+size_t holding_input_bytes(const struct session *session);
+/* Return that, plus commands under way and unsent replies. Empty buffers do not
+ * count. */
+size_t holding_bytes(const struct session *session);
+
+/* Update the worker's totals after a change of the session's buffers, and tell
+ * the budget. That may kill any client of the worker. */
+void holding_count(struct session *session, struct cmd_env *env);
+/* Take a closing session out of the totals. */
+void holding_forget(struct session *session, struct cmd_env *env);
+/* Kill the client, and free its unsent replies at once. */
+void holding_evict(struct session *session, struct cmd_env *env);
+
+/* Return the error that refuses buffered input of `total` bytes, or NULL.
+ * `data` is its newest part. */
+const char *holding_input_error(const struct session *session,
+                                const struct cmd_env *env, const char *data,
+                                size_t total);
+/* Return true if a request above CONTAINER_LARGE has probably arrived whole. */
+bool holding_has_large_request(const struct session *session);
+
+#endif

@@ -1,0 +1,122 @@
+"""All clients together stay within the container of a full cache."""
+
+import contextlib
+import os
+import resource
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import wait_for
+from resp import Client, command
+from test_container_memory import CACHE, MIB, confine, fill, peak
+
+LIMIT = 256 * MIB
+VALUE = os.urandom(900_000)
+SIZES = pytest.mark.parametrize("size", [1, 3])
+pytestmark = pytest.mark.full
+
+
+@pytest.fixture
+def cache(make_ring, size):
+    ring = make_ring(size, *CACHE)
+    for node in ring:
+        confine(node, LIMIT)
+    fill(ring.start()[0], LIMIT)
+    assert total(ring, "evicted_keys") > 0
+    return ring
+
+
+@pytest.fixture
+def connect():
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    with contextlib.ExitStack() as stack:
+        yield lambda ring, count, **options: [
+            stack.enter_context(Client(ring[i % len(ring)].connect(**options)))
+            for i in range(count)]
+
+
+def total(ring, field):
+    return sum(node.info("stats")[field] for node in ring)
+
+
+@SIZES
+def test_a_thousand_normal_clients_never_meet_the_budget(cache, connect):
+    clients = connect([cache[0]], 1000)
+    for size in 100, 2000, 20_000, 100, 8000:
+        value = VALUE[:size]
+        for key, client in enumerate(clients):
+            client.sock.sendall(command("SET", f"k{key}", value) +
+                                command("GET", f"k{key}"))
+        for client in clients:
+            assert (client.reply(), client.reply()) == ("+OK", value)
+    assert total(cache, "evicted_clients") == 0
+    assert total(cache, "client_budget_pauses") == 0
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_stuck_subscribers_are_closed(cache, connect):
+    for client in connect([cache[0]], 10, receive_room=4096):
+        client("SUBSCRIBE", "news")
+    publisher, reader = connect([cache[0]], 2)
+    reader("SUBSCRIBE", "news")
+    for _ in range(100):
+        publisher.many([("PUBLISH", "news", VALUE[:10_000])] * 30)
+        assert all(reader.reply()[2] == VALUE[:10_000] for _ in range(30))
+    assert total(cache, "evicted_clients") > 0
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_many_large_requests_all_finish(cache, connect):
+    clients = connect(cache, 300)
+    request = command("HSET", "hash", "field", VALUE)
+    with ThreadPoolExecutor(len(clients)) as pool:
+        list(pool.map(lambda client: client.sock.sendall(request), clients))
+    assert {client.reply() for client in clients} <= {":0", ":1"}
+    assert total(cache, "evicted_clients") == 0
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_half_sent_requests_wait_and_the_oldest_finishes(cache, connect):
+    clients, request = connect([cache[0]], 200), command("SET", "key", VALUE)
+    for client in clients:
+        client.sock.sendall(request[:-1000])
+    wait_for(lambda: total(cache, "evicted_clients"))
+    assert cache[0].call("SET", "small", 1)
+    clients[0].sock.sendall(request[-1000:])
+    assert clients[0].reply() == "+OK"
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_unread_replies_wait(cache, connect):
+    admin, = connect(cache, 1)
+    assert admin("RPUSH", "list", *[VALUE[:9000]] * 100) == ":100"
+    for client in connect(cache, 300, receive_room=4096):
+        client.sock.sendall(command("LRANGE", "list", 0, -1) * 8)
+    wait_for(lambda: total(cache, "evicted_clients"))
+    assert admin("LLEN", "list") == ":100"
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_the_copies_of_a_large_reply_fit(cache, connect):
+    client, = connect(cache, 1)
+    client("HSET", "hash", "field", VALUE[:10_000])
+    for count in 4000, 2000, 1500, 1000, 500:
+        reply = client.many([("MULTI",), *[("HGETALL", "hash")] * count,
+                             ("EXEC",)])[-1]
+        assert len(reply) == count or count > 500 and "larger than" in reply
+    assert max(map(peak, cache)) < LIMIT
+
+
+@SIZES
+def test_a_lone_pipeline_is_sent_whole_before_any_read(cache, connect):
+    client, = connect(cache, 1)
+    pair = [("SET", "page", VALUE[:50_000]), ("GET", "page")]
+    assert client.many(pair * 300, 600) == ["+OK", VALUE[:50_000]] * 300
+    assert total(cache, "evicted_clients") == 0

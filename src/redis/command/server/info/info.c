@@ -494,7 +494,10 @@ info_persistence(struct info *info)
     put_int(info, "aof_enabled",
             log != NULL &&
                 settings_int(info->shared->settings, SETTING_APPENDONLY) != 0);
-    put_int(info, "aof_rewrite_in_progress", is_rewriting);
+    /* A new log lacks keys already before the tick that begins its rewrite. */
+    put_int(info, "aof_rewrite_in_progress",
+            is_rewriting || (log != NULL && !is_on_demand &&
+                             atomic_load(&facts->is_partial)));
     put_int(info, "aof_rewrite_scheduled", atomic_load(&facts->wants_rewrite));
     put_int(info, "aof_last_rewrite_time_sec",
             atomic_load(&facts->rewrite_took_ms) / 1000);

@@ -45,7 +45,6 @@ void settings_value(const struct settings *settings, enum setting id,
 void settings_put(struct settings *settings, enum setting id,
                   struct value *value);
 bool settings_is_changed(const struct settings *settings, enum setting id);
-bool settings_is_computed(const struct settings *settings, enum setting id);
 /* Return a trimmed line without the comment after a list of values. */
 struct bytes settings_strip_comment(struct bytes line, char *scratch);
 /* As settings_load, for a ring file's directives. */

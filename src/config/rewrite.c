@@ -168,8 +168,8 @@ has_value_of(const struct settings *one, const struct settings *other,
 static bool
 is_same(struct rewriting *job, enum setting id)
 {
-    /* Without a line, Redis's default rules may apply. */
-    if (id == SETTING_SAVE && settings_is_changed(job->settings, id) &&
+    if (settings_presence_matters(id) &&
+        settings_is_changed(job->settings, id) &&
         !settings_is_set(job->before, id))
         return false;
     return has_value_of(job->settings, job->before, id);

@@ -428,6 +428,13 @@ settings_compute(struct settings *settings, enum setting id, struct bytes value)
     return ERR_OK;
 }
 
+/* Together they decide whether a ring has a commit log (save_rules.h). */
+bool
+settings_presence_matters(enum setting id)
+{
+    return id == SETTING_SAVE || id == SETTING_APPENDONLY;
+}
+
 bool
 settings_can_derive(enum setting id)
 {

@@ -168,6 +168,10 @@ void settings_show(const struct settings *settings, enum setting id,
                    struct buf *out);
 /* True if a file, the command line or CONFIG SET named it. */
 bool settings_is_set(const struct settings *settings, enum setting id);
+/* True if the value is from settings_compute(). */
+bool settings_is_computed(const struct settings *settings, enum setting id);
+/* True if a line with the default value means something else than no line. */
+bool settings_presence_matters(enum setting id);
 bool settings_is_default(const struct settings *settings, enum setting id);
 void settings_freeze(struct settings *settings);
 

@@ -34,7 +34,7 @@ enum {
     READY_MS = 30 * 1000,
     STOP_MS = 10 * 1000,
     SCALING_NODES_MAX = 8,
-    ARGS_MAX = 50 + NODES_MAX,
+    ARGS_MAX = 52 + NODES_MAX,
 };
 
 struct demo_node {
@@ -153,6 +153,8 @@ become_server(const struct demo *demo, uint32_t index, pid_t parent)
     args[count++] = "256mb";
     args[count++] = "--quorum-error-disconnect"; /* a person reads the errors */
     args[count++] = "blocking";
+    args[count++] = "--save"; /* the directories are removed at the end */
+    args[count++] = "";
     if (demo->ctl->is_autoscale) {
         const char *role = index < demo->members ? "member" : "spare";
         const char *const scaling[][2] = {

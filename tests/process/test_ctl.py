@@ -369,7 +369,7 @@ def test_password():
 
 def test_disk():
     port = free_port()
-    node = Node(port, [], "--disk-max-bytes", "1gb")
+    node = Node(port, [], "--disk-max-bytes", "1gb", "--save", "")
     wait_until(lambda: ctl("-p", port, "status")[0] == 0)
     client = node.client()
 

@@ -26,6 +26,7 @@ ROUNDS = 500 if LONG else 20 if cases.FULL and not SANITIZED else 6
 WRITERS = 6
 KEYS = 400  # of each writer
 FULL = b"-MISCONF Errors writing to the AOF file: No space left on device"
+NO_RULES = ("--save", "")  # which would load the log whatever appendonly says
 
 
 class Server(peer.Server):
@@ -252,7 +253,7 @@ def test_loading(folder):
 
 def test_switching(folder):
     """CONFIG SET appendonly."""
-    server = Server(folder, "--appendonly", "no")
+    server = Server(folder, "--appendonly", "no", *NO_RULES)
     with server.client() as client:
         fill(client, 5000)
         check(client("CONFIG", "SET", "appendonly", "yes") == b"+OK", "yes")
@@ -261,7 +262,7 @@ def test_switching(folder):
             rb"aof_rewrites:[1-9]", client("INFO", "persistence"))),
             "all that was there is written", client("INFO", "persistence"))
     server.kill()
-    server = Server(folder)
+    server = Server(folder, *NO_RULES)
     with server.client() as client:
         check(client("DBSIZE") == 5001, "it is there again", client("DBSIZE"))
         check(client("CONFIG", "SET", "appendfsync", "always") == b"+OK",
@@ -276,12 +277,12 @@ def test_switching(folder):
             rb"aof_rewrites:[1-9]", client("INFO", "persistence"))),
             "the rest is written", client("INFO", "persistence"))
     server.kill()
-    server = Server(folder)
+    server = Server(folder, *NO_RULES)
     with server.client() as client:
         check(client("DBSIZE") == 2, "what was flushed without a log stays away",
               client("DBSIZE"))
     server.kill()
-    server = Server(folder, "--appendonly", "no")
+    server = Server(folder, "--appendonly", "no", *NO_RULES)
     with server.client() as client:
         check(client("DBSIZE") == 0, "appendonly no", client("DBSIZE"))
         check("start again with --appendonly yes" in server.log(),
@@ -514,7 +515,7 @@ def test_strangers(folder):
 def test_forgotten_directive(folder):
     """With disk-max-bytes, a log that isn't kept is removed at the start. So
     would be one that was, if its directive got lost."""
-    large = ("--disk-max-bytes", "1gb")
+    large = ("--disk-max-bytes", "1gb", *NO_RULES)
     server = Server(folder, *large)
     with server.client() as client:
         client("SET", "a", 1)

@@ -71,7 +71,7 @@ def test_owners_catch_up_and_move(start_ring):
 
 @pytest.mark.ci
 def test_an_empty_owner_is_filled_while_keys_change(start_ring):
-    ring = start_ring(3)
+    ring = start_ring(3, "--save", "")
     client = ring[0].client()
     fill(client)
     ring[1].restart()

@@ -170,7 +170,8 @@ def traffic():
 
 
 def test_killed_node_is_marked_down(make_ring, traffic, page):
-    ring = make_ring(5, "--ring-name", "shop", "--maxmemory", "1gb")
+    ring = make_ring(5, "--ring-name", "shop", "--maxmemory", "1gb",
+                     "--appendonly", "no")  # for a note
     for index, node in enumerate(ring):
         node.options += ["--node-name", f"cache-{index}"]
     admin = start_with_admin(ring)[0]

@@ -303,7 +303,7 @@ def test_a_load_that_outgrows_the_container_names_the_cure(make_node):
 
 @pytest.mark.full
 def test_a_refill_that_outgrows_the_container_names_the_cure(make_ring):
-    ring = make_ring(3, "--maxmemory", "200mb").start()
+    ring = make_ring(3, "--maxmemory", "200mb", "--save", "").start()
     fill(ring[0], 100 * MIB)
     ring[2].kill()
     confine(ring[2], 64 * MIB).start()

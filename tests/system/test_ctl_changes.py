@@ -293,7 +293,7 @@ def test_recovery_after_losing_the_majority(start_ring):
 
 @pytest.mark.full
 def test_status_explains_refused_conditional_writes(start_ring):
-    first, emptied, dead = start_ring(3, *OPTIONS)
+    first, emptied, dead = start_ring(3, *OPTIONS, "--save", "")
     dead.kill()
     emptied.kill()
     emptied.start()

@@ -67,7 +67,7 @@ def test_memory_is_saved_and_a_holder_loses_only_its_values(start_ring):
 
 
 def test_snapshots_with_stubs_restore_every_value(start_ring):
-    ring = start_ring(3)
+    ring = start_ring(3, "--save", "")
     fill(ring[0], KEYS)
     thin(ring)
     for node in ring:

@@ -135,7 +135,7 @@ def restore_a_snapshot(ring, node):
 @pytest.mark.parametrize("outdate", [
     run_without_the_log, turn_the_log_off, restore_a_snapshot])
 def test_a_log_that_is_out_of_date_is_not_trusted(start_ring, outdate):
-    ring = start_ring(3, *LOGGED)
+    ring = start_ring(3, *LOGGED, "--save", "")
     ring[0].call("SET", "k", "old")
     outdate(ring, ring[2])
     ring.start()

@@ -24,7 +24,7 @@ def wait_ready(node):
 
 @pytest.mark.ci
 def test_an_empty_node_serves_but_is_not_ready(make_ring):
-    ring = make_ring(3)
+    ring = make_ring(3, "--save", "")
     admin, node = start_with_admin(ring)[0], ring[0]
     node.client().mset(KEYS)
     for other in ring[1:]:

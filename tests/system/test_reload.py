@@ -249,7 +249,7 @@ def test_standard_input_is_no_obstacle_to_a_restart(start_node):
 
 def test_a_restart_without_a_log_applies_an_edited_user(make_ring, tmp_path):
     """One of the nodes is not the founder. Its return is not a join."""
-    ring = make_ring(2)
+    ring = make_ring(2, "--save", "")
     for node in ring:
         path = use_file(node, tmp_path, "user app on >first\n")
     ring.start()

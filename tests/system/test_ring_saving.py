@@ -1,7 +1,6 @@
 """Save rules, SHUTDOWN SAVE and WAITAOF in a ring."""
 
 import contextlib
-import os
 import shutil
 
 import pytest
@@ -36,8 +35,8 @@ def unsynced(node):
     return node.info("persistence")["log_unsynced_bytes"]
 
 
-def test_a_rule_and_waitaof_keep_the_data(start_ring):
-    ring = start_ring(3, *RULE, "--appendfsync", "no")
+def test_the_default_rules_and_waitaof_keep_the_data(start_ring):
+    ring = start_ring(3, "--appendfsync", "no")
     fill(ring[0], "saved")
     ring[0].call("DEL", KEYS[0])
     assert ring[1].call("WAITAOF", 1, 2, 0) == [1, 2]
@@ -107,7 +106,7 @@ def test_an_old_copy_brings_no_key_back(start_ring, source):
 
 @pytest.mark.full
 def test_shutdown_save_without_a_rule(start_ring):
-    ring = start_ring(5)
+    ring = start_ring(5, "--save", "")
     fill(ring[0], "first")
     shut_down_with_save(ring[0])
     fill(ring[1], "second")
@@ -127,7 +126,7 @@ def test_shutdown_save_without_a_rule(start_ring):
 
 @pytest.mark.full
 def test_shutdown_save_fails_without_a_place_for_the_log(start_ring):
-    ring = start_ring(2)
+    ring = start_ring(2, "--save", "")
     (ring[0].dir / "appendonlydir").touch()
     with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
         ring[0].call("SHUTDOWN", "SAVE")
@@ -163,22 +162,3 @@ def test_waitaof_counts_the_owners_that_have_synced(start_ring):
     assert waitaof(1, 1, 0) == [1, 1]
     ring.start()
     assert waitaof(1, 2, 0) == [1, 2]
-
-
-@pytest.mark.full
-def test_a_ring_that_cannot_write_runs_and_stops(make_ring, tmp_path):
-    if os.geteuid() != 0 or not shutil.which("setpriv"):
-        pytest.skip("needs root and setpriv")
-    ring = make_ring(3, *RULE)
-    wrapper = tmp_path / "without-override"
-    wrapper.write_text("#!/bin/sh\nexec setpriv --bounding-set=-dac_override "
-                       f"'{ring[2].server}' \"$@\"\n")
-    wrapper.chmod(0o755)
-    for node in ring:
-        node.server = wrapper
-        node.dir.chmod(0o555)
-    ring.start()
-    fill(ring[0], "saved")
-    assert "save has no effect" in ring[2].log()
-    ring[2].process.terminate()
-    assert ring[2].process.wait(TIMEOUT) == 0

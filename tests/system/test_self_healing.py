@@ -10,7 +10,7 @@ from releases import HIGHEST_LEVEL, LATEST, level, old_server
 
 DATA = {f"key:{i}": str(i) for i in range(1000)}
 QUICK = ("--node-timeout-ms", 1000)
-HEIRS = ("--replace-lost-majority", "yes")
+HEIRS = ("--replace-lost-majority", "yes", "--save", "")
 
 
 def restart_empty(node):

@@ -66,7 +66,7 @@ def test_a_rule_saves_and_a_start_loads(start_node):
 
 
 def test_only_explicit_requests_save_without_a_rule(start_node):
-    node = start_node()
+    node = start_node("--save", "")
     node.call("SET", "key", 1)
     assert node.restart().call("GET", "key") is None
     assert not list(node.dir.glob("snapshot*"))
@@ -79,9 +79,38 @@ def test_only_explicit_requests_save_without_a_rule(start_node):
     assert node.start().call("GET", "key") == "4"
 
 
+@pytest.mark.ci
+def test_appendonly_can_change_between_runs(start_node):
+    """The latest data is loaded, whether the snapshot or the log has it."""
+    node = start_node()
+    assert node.call("INCR", "runs") == 1
+    yes, no = ["--appendonly", "yes"], ["--appendonly", "no"]
+    for count, node.options in enumerate([yes, [], no, [], yes, yes], 2):
+        assert node.restart().call("INCR", "runs") == count
+        if node.options == no:
+            wait_for(lambda: not node.info()["aof_enabled"])
+
+
+@pytest.mark.ci
+def test_config_set_appendonly_loses_nothing_at_a_restart(start_node):
+    node = start_node()
+    node.call("SET", "session", "valid")
+    node.restart().call("CONFIG", "SET", "appendonly", "yes")
+    node.call("RENAME", "session", "ended")
+    assert node.restart().call("KEYS", "*") == ["ended"]
+
+
+@pytest.mark.ci
+def test_a_disk_tier_keeps_its_log_by_default(start_node):
+    node = start_node("--disk-max-bytes", "64mb")
+    node.call("SET", "key", 1)
+    assert crash(node).call("GET", "key") == "1"
+    assert not (node.restart().dir / "snapshot").exists()
+
+
 @pytest.mark.parametrize("threads", [1, 2] if FULL else [2])
 def test_a_stop_keeps_every_acknowledged_write(start_node, threads):
-    node = start_node(*NEVER, "--io-threads", threads)
+    node = start_node("--io-threads", threads)
     client, counts = node.client(), []
 
     def count():
@@ -214,7 +243,7 @@ def test_a_crash_while_replacing_the_snapshot(start_node):
 @pytest.mark.full
 @pytest.mark.sanitize
 def test_appendonly_beside_snapshots(start_node):
-    node = start_node(*NEVER)
+    node = start_node("--save", "")
     node.call("SET", "key", 1)
     node.restart().call("BGSAVE")
     node.call("CONFIG", "SET", "appendonly", "yes")
@@ -223,7 +252,6 @@ def test_appendonly_beside_snapshots(start_node):
     wait_for(lambda: node.call("SAVE"))
     node.stop()
     # A backup of the log is not loaded, and a save does not touch the log.
-    node.options = []
     assert node.start().call("DBSIZE") == 0
     node.call("SAVE")
     node.options = ["--appendonly", "yes"]
@@ -273,7 +301,8 @@ def test_a_full_disk_keeps_the_last_snapshot(make_node):
 
 
 @pytest.mark.parametrize("options, shown", [
-    ((), ""),
+    ((), "3600 1 300 100 60 10000"),
+    (("--save", ""), ""),
     (("--save", "60 1"), "60 1"),
     (("--save", "60 1", "--appenddirname", "snapshot"), ""),
 ])

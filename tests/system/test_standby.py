@@ -301,7 +301,7 @@ def test_an_old_snapshot_is_not_followed(export, target, start_node):
 
 @pytest.mark.full
 def test_a_survivor_does_not_vouch_for_all_keys(export, target, start_ring):
-    ring = start_ring(4)
+    ring = start_ring(4, "--save", "")
     ring[0].call("MSET", *range(2000))
     follower = export(ring[0])
     with follower.paused():

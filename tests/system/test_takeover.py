@@ -14,7 +14,6 @@ from small_disk import small_disks
 STOCK = Path("/etc/redis/redis.conf")
 RDB = b"REDIS0009\x00\x03key\x05value\xff" + bytes(8)
 DEFAULT_RULES = "3600 1 300 100 60 10000"
-IN_MEMORY = "in memory only"
 ci = pytest.mark.ci
 
 
@@ -162,25 +161,8 @@ def test_the_default_rules_can_be_turned_off(node):
 
 @ci
 def test_adding_appendonly_does_not_hide_the_loaded_keys(node):
-    node.start().stop()
-    node.options = ["--appendonly", "yes"]
-    assert "CONFIG SET appendonly yes" in refusal(node)
-    node.options = []
-    node.start().call("CONFIG", "SET", "appendonly", "yes")
-    node.options = ["--appendonly", "yes"]
+    node.start().options += ["--appendonly", "yes"]
     assert node.restart().call("GET", "key") == "value"
-
-
-@ci
-def test_a_newer_log_is_not_passed_over(node):
-    node.start().call("CONFIG", "SET", "appendonly", "yes")
-    node.call("SET", "key", "newer")
-    node.stop()
-    assert "Start with appendonly yes" in refusal(node)
-    node.options = ["--appendonly", "yes"]
-    node.start().call("CONFIG", "SET", "appendonly", "no")
-    node.options = []
-    assert node.restart().call("GET", "key") == "newer"
 
 
 @ci
@@ -263,42 +245,6 @@ def test_a_node_with_seeds_refuses_dump_rdb(node, tmp_path):
     moved = (node.dir / "dump.rdb").rename(tmp_path / "dump.rdb")
     assert node.start().ctl("import", moved).returncode == 0
     assert node.call("GET", "key") == "value"
-
-
-@pytest.mark.parametrize("setting, is_kept", [
-    pytest.param("appendonly yes", True, marks=ci),
-    pytest.param(f"save {DEFAULT_RULES}", True, marks=pytest.mark.full),
-    pytest.param('save ""', False, marks=pytest.mark.full)])
-def test_a_peer_ends_the_default_rules(node, make_node, setting, is_kept):
-    def status():
-        result = node.ctl("status", "--nodes", 2, f"--wait={TIMEOUT}")
-        assert result.returncode == 0, result.stdout
-        return " ".join(result.stdout.split())
-
-    seeds = "--ring-seeds", f"{node.host}:{node.bus_port}"
-    peer = make_node(*seeds)
-    files = {member: configure(member, "") for member in (node, peer)}
-    node.start().options += seeds
-    assert rules(node.restart()) == DEFAULT_RULES
-    peer.start()
-    wait_for(lambda: IN_MEMORY in status())
-    assert rules(node) == "" and not node.info()["aof_enabled"]
-    assert not (node.dir / "snapshot/autoload").exists()
-    assert peer.call("GET", "key") == "value"
-    for member, path in files.items():
-        path.write_text(setting)
-        member.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: IN_MEMORY not in status())
-    for value in "value", "newer":
-        for member in node, peer:
-            wait_for(lambda: member.info()["aof_enabled"] == is_kept)
-        for member in node, peer:
-            member.stop()
-        for member in node, peer:
-            member.start(wait=False)
-        wait_for(lambda: IN_MEMORY not in status())
-        assert peer.call("GETSET", "key", "newer") == (
-            value if is_kept else None)
 
 
 @ci

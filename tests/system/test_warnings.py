@@ -35,25 +35,22 @@ def let_checks_run(node):
     wait_for(lambda: uptime() > start + 2)
 
 
-def test_a_default_node_notes_that_it_keeps_nothing(start_node):
-    node = start_node()
-    wait_for(lambda: IN_MEMORY in node.log())
+def test_a_ring_without_a_log_notes_that_it_keeps_nothing(start_ring):
+    node = start_ring(3, "--appendonly", "no")[0]
+    wait_for(lambda: IN_MEMORY in texts(node, "notes"))
+    assert IN_MEMORY in node.log() and not texts(node)
     result = node.ctl("status")
     assert result.returncode == 0
-    assert result.stdout.splitlines()[1:4] == [
-        "Reachable copies of each key: 1 of 1. Read quorum 1, write quorum 1, "
-        "sloppy.",
-        f"Note: {IN_MEMORY}, so a restart of all nodes loses them.",
-        "  Configure appendonly yes to keep them, or appendonly no to accept "
-        "that."]
-    assert IN_MEMORY in texts(node, "notes") and not texts(node)
+    assert f"\nNote: {IN_MEMORY}, so a restart of all nodes" in result.stdout
+    assert not node.info()["aof_enabled"]
+    node.call("CONFIG", "SET", "save", "")
+    wait_for(lambda: IN_MEMORY not in texts(node, "notes"))
 
 
 @pytest.mark.ci
-def test_any_line_about_persistence_ends_the_note(start_node):
+def test_a_single_node_has_no_note_about_persistence(start_node):
     nodes = [start_node(*options) for options in (
-        ("--appendonly", "no"), ("--appendonly", "yes"), ("--save", ""),
-        ("--save", 60, 1))]
+        (), ("--appendonly", "no"), ("--appendonly", "yes"), ("--save", ""))]
     let_checks_run(nodes[-1])
     for node in nodes:
         assert status(node)["notes"] == [] and IN_MEMORY not in node.log()
@@ -91,7 +88,7 @@ def test_a_plain_bus_beside_tls_clients(make_ring, authority, tmp_path,
     hosts.write_text("127.0.0.1 host0.test host1.test\n")
     env = dict(os.environ, LD_PRELOAD=hosts_preload(tmp_path),
                NSS_WRAPPER_HOSTS=str(hosts))
-    ring = make_ring(2, "--appendonly", "no", *authority.server_options())
+    ring = make_ring(2, *authority.server_options())
     for index, node in enumerate(ring):
         node.options += ["--tls-port", free_port(), "--announce-address",
                          f"host{index}.test" if is_remote else node.host]

@@ -81,7 +81,7 @@ class Deployment:
             changes["eviction-policy-database"] = [
                 f"{db} noeviction" for db in (PROGRAM_DB, JOBS_DB)]
         if self.choice["storage"] == "memory":
-            changes["appendonly"] = "no"
+            changes["appendonly"], changes["save"] = "no", '""'
         if self.has_tier:
             changes["disk-max-bytes"] = "1gb"
         if self.choice["entry"] == "address":

@@ -90,7 +90,9 @@
     X(DATACENTER_CHANGED, "datacenter-changed", "setup")                       \
     X(RACK_SHARES_COPIES, "rack-shares-copies", "setup")                       \
     X(LOGS_OUTDATED, "logs-outdated", "setup")                                 \
-    X(DEFAULT_SAVE_ENDED, "default-save-ended", "setup")                       \
+    X(CANNOT_SAVE, "cannot-save", "setup")                                     \
+    X(PREFIX_PREVENTS_LOG, "prefix-prevents-log", "setup")                     \
+    X(DISK_TOO_SLOW, "disk-too-slow", "setup")                                 \
     X(FILE_OVERRIDDEN, "file-overridden", "setup")                             \
     X(RELOAD_FAILED, "reload-failed", "setup")                                 \
     X(RING_FILE_OUTDATED, "ring-file-outdated", "setup")                       \

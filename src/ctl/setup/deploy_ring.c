@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "ctl/setup/remote.h"
+#include "redis/command/server/save_rules.h"
 
 #include <stdio.h>
 
@@ -219,6 +220,13 @@ is_safe_to_stop(const struct deploy_host *host)
 }
 
 static bool
+asks_for_log(const struct settings *settings)
+{
+    return settings_int(settings, SETTING_APPENDONLY) != 0 ||
+           save_rules_imply_log(settings);
+}
+
+static bool
 keeps_log(const struct deploy_ring *ring, const struct deploy_host *host)
 {
     json_t *disks = deploy_host_ask(host, "disk");
@@ -230,9 +238,8 @@ keeps_log(const struct deploy_ring *ring, const struct deploy_host *host)
             json_is_true(json_object_get(json_array_get(rows, i), "log"));
     json_decref(disks);
     /* The restart would also put the new file into effect. */
-    return has_log &&
-           (settings_int(ring->file.settings, SETTING_APPENDONLY) ||
-            !settings_int(host->installed.settings, SETTING_APPENDONLY));
+    return has_log && (asks_for_log(ring->file.settings) ||
+                       !asks_for_log(host->installed.settings));
 }
 
 enum deploy_restart

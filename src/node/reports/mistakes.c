@@ -22,6 +22,7 @@
 #include "node/storage/disk_limit.h"
 #include "redis/command/acl/users.h"
 #include "redis/command/refusal.h"
+#include "redis/command/server/save_rules.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -595,8 +596,9 @@ check_quorums(struct mistakes *all, const struct settings *settings,
     if (settings_int(settings, SETTING_REPLACE_LOST_MAJORITY) &&
         settings_int(settings, SETTING_APPENDONLY))
         add(all, FINDING_RECOVERY_UNUSED,
-            "replace-lost-majority is ignored with appendonly yes, because an "
-            "empty node may only lack its volume.");
+            "replace-lost-majority is ignored with a commit log, because an "
+            "empty node may only lack its volume.%s",
+            save_rules_way_out(settings));
 }
 
 static void
@@ -821,7 +823,9 @@ check_space(struct mistakes *all)
     const char *why = refusal_find(all->worker->env).text;
     int64_t now_ms = all->worker->env->now_ms;
 
-    if (warning != NULL) add(all, FINDING_DISK_SPACE_LOW, "%s", warning);
+    if (warning != NULL)
+        add(all, FINDING_DISK_SPACE_LOW, "%s%s", warning,
+            save_rules_way_out(node->shared.settings));
     if (why != NULL) {
         log_once(all, LOG_LEVEL_WARNING, "This node refuses writes:", why,
                  all->refusals_ended);

@@ -10,6 +10,9 @@
 #include "redis/command/server/save_rules.h"
 
 enum { ASK_AGAIN_MS = 5000 };
+/* A disk is slow once writers have waited for three seconds, with short gaps.
+ */
+enum { WAIT_WEIGHT = 2, SLOW_SCORE = 60, SLOW_SCORE_MAX = 100 };
 
 enum stop_request {
     NO_STOP,
@@ -25,8 +28,13 @@ struct saving {
     _Atomic bool is_recovering;     /* from an implied log */
     _Atomic bool needed_log;        /* at the last tick */
     bool began_with_log;            /* an implied one */
-    bool ignores_rules;             /* its directory cannot be written */
+    enum save_obstacle directory;
+    _Atomic bool has_fewer_copies; /* some prefix, than the ring */
+    _Atomic bool is_refilling;     /* it began empty, and is not yet in sync */
+    _Atomic bool has_run_full;     /* its log, during that refill */
     /* Worker 0. */
+    uint32_t wait_score; /* rises in ticks that find writers waiting */
+    bool is_disk_slow;
     bool is_for_stop;     /* the end of the present save decides on the stop */
     int64_t ask_again_ms; /* for a log that could not be opened */
 };
@@ -84,35 +92,85 @@ save_begin_with_log(struct node *node)
 }
 
 void
-save_ignore_rules(struct node *node)
+save_begin_empty(struct node *node)
 {
-    state_of(node)->ignores_rules = true;
+    atomic_store(&state_of(node)->is_refilling, true);
+}
+
+void
+save_limit_directory(struct node *node, enum save_obstacle obstacle)
+{
+    state_of(node)->directory = obstacle;
+}
+
+enum save_obstacle
+save_obstacle(const struct node *node)
+{
+    const struct settings *settings = node_shared(node)->settings;
+    const struct saving *saving = state_of(node);
+    bool is_chosen = settings_is_set(settings, SETTING_SAVE);
+    bool is_in_ring = save_is_in_ring(node);
+
+    /* Only snapshots need links, so a log that was asked for is kept. */
+    if (saving->directory != SAVE_UNHINDERED &&
+        (saving->directory != SAVE_NO_LINKS ||
+         !(saving->began_with_log || (is_in_ring && is_chosen))))
+        return saving->directory;
+    if (!is_in_ring || is_chosen) return SAVE_UNHINDERED;
+    if (!save_rules_imply_log(settings)) return SAVE_LOG_DECLINED;
+    return atomic_load(&saving->has_fewer_copies) ? SAVE_FEWER_COPIES
+                                                  : SAVE_UNHINDERED;
 }
 
 static bool
 has_rules(const struct node *node)
 {
-    return !state_of(node)->ignores_rules &&
-           save_rules_exist(node_shared(node)->settings);
+    return atomic_load(&node_shared(node)->log_facts.can_open) &&
+           save_rules_exist(node_shared(node)->settings) &&
+           save_obstacle(node) == SAVE_UNHINDERED;
 }
 
+/* A single node keeps the log that it began with, unless it is told to take
+ * snapshots and can. */
 static bool
-needs_log_now(const struct node *node)
+keeps_first_log(const struct node *node)
+{
+    const struct saving *saving = state_of(node);
+
+    return saving->began_with_log &&
+           (saving->directory == SAVE_NO_LINKS ||
+            !settings_is_set(node_shared(node)->settings, SETTING_APPENDONLY));
+}
+
+bool
+save_needs_log(const struct node *node)
 {
     const struct saving *saving = state_of(node);
 
     return atomic_load(&saving->is_stop_with_save) ||
            atomic_load(&saving->is_recovering) ||
-           ((saving->began_with_log || save_is_in_ring(node)) &&
+           ((save_is_in_ring(node) || keeps_first_log(node)) &&
             has_rules(node));
 }
 
-/* Only a tick ends the need, so that one CONFIG SET can replace a rule by
- * appendonly. */
 bool
-save_needs_log(const struct node *node)
+save_needed_log(const struct node *node)
 {
-    return atomic_load(&state_of(node)->needed_log) || needs_log_now(node);
+    return atomic_load(&state_of(node)->needed_log);
+}
+
+bool
+save_is_log_useless(const struct node *node)
+{
+    return atomic_load(&state_of(node)->has_run_full) &&
+           settings_is_computed(node_shared(node)->settings,
+                                SETTING_APPENDONLY);
+}
+
+bool
+save_is_disk_slow(const struct node *node)
+{
+    return state_of(node)->is_disk_slow;
 }
 
 /* Return true if the commit log has all keys, and the next start loads it. */
@@ -139,20 +197,76 @@ has_recovered(const struct node *node)
     return status->total > 0 && status->map_epoch > 0 && status->unsettled == 0;
 }
 
+/* Follow how the node's first sync goes, and how fast its disk is. */
+static void
+watch_log(struct node *node)
+{
+    const struct cmd_shared *shared = node_shared(node);
+    struct saving *saving = state_of(node);
+    const struct log *log = atomic_load(&shared->log);
+    bool is_kept = log != NULL && !atomic_load(&shared->log_facts.is_on_demand);
+    bool is_full = is_kept && (!log_may_write(log) || !log_may_grow(log));
+
+    /* A full log would keep the node from recovering for ever. */
+    if (atomic_load(&saving->is_recovering) &&
+        (has_recovered(node) || (is_full && save_is_in_ring(node))))
+        atomic_store(&saving->is_recovering, false);
+    if (atomic_load(&saving->is_refilling)) {
+        if (is_full) {
+            atomic_store(&saving->has_run_full, true);
+        } else if (has_recovered(node)) {
+            atomic_store(&saving->is_refilling, false);
+            atomic_store(&saving->has_run_full, false);
+        }
+    }
+    /* A disk tier is meant to run at the speed of its disk. */
+    if (is_kept && !is_full && log_is_behind(log) &&
+        settings_int(shared->settings, SETTING_DISK_MAX_BYTES) == 0) {
+        saving->wait_score =
+            (uint32_t)min_u64(saving->wait_score + WAIT_WEIGHT, SLOW_SCORE_MAX);
+    } else if (saving->wait_score > 0) {
+        saving->wait_score--;
+    }
+    saving->is_disk_slow =
+        saving->wait_score >= (saving->is_disk_slow ? 1 : SLOW_SCORE);
+}
+
+static bool
+has_fewer_copies(struct ring *ring)
+{
+    const struct prefixes *prefixes = atomic_load(&ring_shared(ring)->prefixes);
+    uint32_t copies;
+
+    if (prefixes == NULL || !atomic_load(&ring_view(ring)->is_lean))
+        return false;
+    lock_take(ring_lock(ring));
+    copies = ring_replicas_total(ring_replicas(ring));
+    lock_drop(ring_lock(ring));
+    for (uint32_t i = 0; i < prefixes->count; i++) {
+        if (prefixes->rules[i].copies != 0 &&
+            prefixes->rules[i].copies < copies)
+            return true;
+    }
+    return false;
+}
+
 static void
 imply_log(struct worker *worker)
 {
     struct node *node = worker_node(worker);
     struct saving *saving = state_of(node);
-    bool needs_log;
+    bool needs_log, has_joined = false;
 
-    if (save_is_in_ring(node))
-        atomic_store(&node_shared(node)->log_facts.is_reloaded, false);
-    if (atomic_load(&saving->is_recovering) && has_recovered(node))
-        atomic_store(&saving->is_recovering, false);
+    if (save_is_in_ring(node)) {
+        has_joined =
+            atomic_exchange(&node_shared(node)->log_facts.is_reloaded, false);
+        atomic_store(&saving->has_fewer_copies,
+                     has_fewer_copies(node_ring(node)));
+    }
+    watch_log(node);
     if (atomic_load(&node_shared(node)->loading.is_on)) return;
-    needs_log = needs_log_now(node);
-    if (needs_log == atomic_load(&saving->needed_log) &&
+    needs_log = save_needs_log(node);
+    if (!has_joined && needs_log == atomic_load(&saving->needed_log) &&
         (!needs_log || has_appendonly(node) ||
          worker_env(worker)->now_ms < saving->ask_again_ms))
         return;
@@ -184,6 +298,7 @@ must_save(const struct node *node, int64_t options)
     /* While loading, the store has only a part of the last snapshot. */
     if ((options & SHUTDOWN_NOSAVE) || atomic_load(&shared->is_loading))
         return false;
+    if (save_is_log_useless(node) && !(options & SHUTDOWN_SAVE)) return false;
     /* A log that was just turned on still lacks keys. */
     if (has_appendonly(node)) return atomic_load(&shared->log_facts.is_partial);
     if (save_is_in_ring(node)) {

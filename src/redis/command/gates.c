@@ -412,7 +412,8 @@ passes_log(struct cmd_call *call, bool grows)
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
     const struct cmd_shared *shared = call->env->shared;
     enum gate gate = disk_gate(shared, log, true);
-    char text[96];
+    const char *way_out;
+    char text[224];
 
     if (UNLIKELY(gate != GATE_OPEN) && !grows &&
         !(call->spec->flags & CMD_DENYOOM) && !is_growing_transaction(call))
@@ -427,15 +428,19 @@ passes_log(struct cmd_call *call, bool grows)
         !shared->log_facts.is_on_demand)
         gate = GATE_LOG_GROWTH;
     if (LIKELY(gate == GATE_OPEN) || !is_disk_in_the_way(call)) return true;
+    way_out = save_rules_way_out(shared->settings);
     if (gate == GATE_SAVE) {
-        reject(call, "MISCONF Errors writing the snapshot; writes are refused "
-                     "until a save succeeds (stop-writes-on-bgsave-error). "
-                     "Check the server's log.");
-        return false;
+        (void)snprintf(text, sizeof(text),
+                       "MISCONF Errors writing the snapshot; writes are "
+                       "refused until a save succeeds "
+                       "(stop-writes-on-bgsave-error). Check the server's "
+                       "log.%s",
+                       way_out);
+    } else {
+        (void)snprintf(text, sizeof(text),
+                       "MISCONF Errors writing to the AOF file: %s%s%s",
+                       disk_error(log), way_out[0] != '\0' ? "." : "", way_out);
     }
-    (void)snprintf(text, sizeof(text),
-                   "MISCONF Errors writing to the AOF file: %s",
-                   disk_error(log));
     reject(call, text);
     return false;
 }

@@ -28,7 +28,7 @@ struct edits {
     struct file_lines *lines;
     const struct settings *files;
     struct node *node;
-    struct edits_facts facts;
+    bool rotates_secret;
     enum override overrides[SETTING_COUNT];
     struct edit list[SETTING_COUNT];
 };
@@ -55,16 +55,6 @@ awaits_restart(const struct file_lines *lines, const struct settings *running,
     return awaits;
 }
 
-/* CONFIG SET can bring back neither a derived default nor Redis's save rules.
- */
-static bool
-is_unset_for_good(const struct edits *edits, enum setting id)
-{
-    return settings_is_derived(edits->files, id) ||
-           (id == SETTING_SAVE && !settings_is_set(edits->files, id) &&
-            edits->facts.has_default_save);
-}
-
 static void
 plan_live(const struct edits *edits, enum setting id, struct edit *edit)
 {
@@ -75,9 +65,10 @@ plan_live(const struct edits *edits, enum setting id, struct edit *edit)
     if (!is_edited && override != OVERRIDE_ENDED) return;
     if (override == OVERRIDE_ACTIVE) {
         edit->state = LINE_DEFERRED;
-    } else if (!is_unset_for_good(edits, id)) {
+    } else if (!settings_is_derived(edits->files, id)) {
         edit->is_due = true;
     } else if (override == OVERRIDE_NONE) {
+        /* CONFIG SET cannot bring back a derived default. */
         edit->state = LINE_RESTART;
     }
 }
@@ -90,9 +81,9 @@ plan(const struct edits *edits, enum setting id, struct edit *edit)
     file_lines_show(edits->files, id, &edit->value);
     edit->is_new =
         !bytes_equal(buf_bytes(&edit->value), buf_bytes(&last->text)) ||
-        (id == SETTING_SAVE && settings_is_set(edits->files, id) &&
-         !last->is_named);
-    if (is_ring_secret(id) && edits->facts.rotates_secret) {
+        (settings_presence_matters(id) &&
+         settings_is_set(edits->files, id) != last->is_named);
+    if (is_ring_secret(id) && edits->rotates_secret) {
         edit->is_done = edit->is_new;
     } else if (settings_moment(id) == MOMENT_LIVE ||
                (settings_moment(id) == MOMENT_RELOAD && !is_ring_secret(id))) {
@@ -106,14 +97,14 @@ plan(const struct edits *edits, enum setting id, struct edit *edit)
 
 struct edits *
 edits_new(struct file_lines *lines, const struct settings *files,
-          struct node *node, struct edits_facts facts)
+          struct node *node, bool rotates_secret)
 {
     struct edits *edits = mem_must_zero(sizeof(*edits));
 
     edits->lines = lines;
     edits->files = files;
     edits->node = node;
-    edits->facts = facts;
+    edits->rotates_secret = rotates_secret;
     overrides_find(node, edits->overrides);
     for (enum setting id = 0; id < SETTING_COUNT; id++)
         plan(edits, id, &edits->list[id]);
@@ -256,6 +247,27 @@ set_pinned(struct edits *edits)
     buf_deinit(&failure.why);
 }
 
+static void
+copy_value(struct edits *edits, enum setting id)
+{
+    struct settings_backup *value = settings_backup(edits->files, &id, 1);
+
+    settings_restore(node_shared(edits->node)->settings, value);
+    settings_forget(value);
+    finish(edits, id);
+}
+
+/* CONFIG SET would make the default explicit, which can end the commit log. The
+ * server hears of it only after the other edits. Return true if it must. */
+static bool
+unset(struct edits *edits, enum setting id)
+{
+    if (!edits->list[id].is_due || settings_is_set(edits->files, id))
+        return false;
+    copy_value(edits, id);
+    return true;
+}
+
 /* These are the directives that CONFIG SET refuses, such as eviction rules. */
 static void
 copy_reloadable(struct edits *edits)
@@ -263,14 +275,8 @@ copy_reloadable(struct edits *edits)
     void *old = NULL;
 
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
-        struct settings_backup *value;
-
-        if (!edits->list[id].is_due || settings_moment(id) != MOMENT_RELOAD)
-            continue;
-        value = settings_backup(edits->files, &id, 1);
-        settings_restore(node_shared(edits->node)->settings, value);
-        settings_forget(value);
-        finish(edits, id);
+        if (edits->list[id].is_due && settings_moment(id) == MOMENT_RELOAD)
+            copy_value(edits, id);
     }
     if (edits->list[SETTING_PREFIX_POLICY].is_done ||
         edits->list[SETTING_DATABASE_POLICY].is_done)
@@ -303,6 +309,19 @@ set_in_order(struct edits *edits)
         set_ordinary(edits);
         copy_reloadable(edits);
     }
+}
+
+static void
+set_persistence_and_rest(struct edits *edits)
+{
+    const struct node_effects *effects = node_effects(edits->node);
+    bool lost_save = unset(edits, SETTING_SAVE);
+    bool lost_appendonly = unset(edits, SETTING_APPENDONLY);
+
+    set_in_order(edits);
+    if (lost_appendonly)
+        effects->config_changed(effects->self, SETTING_APPENDONLY);
+    if (lost_save) effects->config_changed(effects->self, SETTING_SAVE);
 }
 
 static void
@@ -400,7 +419,7 @@ edits_apply(struct edits *edits)
      * replace passwords that came from ACL rules. */
     if (login_uses_requirepass(node_shared(edits->node)))
         password->is_due = false;
-    set_in_order(edits);
+    set_persistence_and_rest(edits);
     set_pinned(edits);
     if (has_password) apply_password(edits);
     node_publish_settings(edits->node);

@@ -9,14 +9,10 @@
 
 #include "system/server/file_lines.h"
 
-struct edits_facts {
-    bool rotates_secret;   /* the caller applies the ring secret */
-    bool has_default_save; /* Redis's rules apply unless `save` is set */
-};
-
-/* Compare `files` with the lines as last read. All arguments are borrowed. */
+/* Compare `files` with the lines as last read. All arguments are borrowed.
+ * With `rotates_secret`, the caller applies the ring secret. */
 struct edits *edits_new(struct file_lines *lines, const struct settings *files,
-                        struct node *node, struct edits_facts facts);
+                        struct node *node, bool rotates_secret);
 void edits_free(struct edits *edits);
 /* Call this first. If the TLS files do not load, it changes nothing, appends a
  * line to `problems` and returns false. */

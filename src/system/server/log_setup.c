@@ -13,6 +13,7 @@
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "redis/command/server/info/info.h"
+#include "redis/command/server/save_rules.h"
 #include "storage/log/room.h"
 #include "storage/persist/set_recovery.h"
 #include "system/os/disk/file_memory.h"
@@ -96,18 +97,31 @@ log_setup_open_disk(struct log_setup *setup)
 
 /* ---- open, closed ---- */
 
+/* With save rules the next start must have the latest data, as in Redis. While
+ * there is a log, only the log has that, whatever appendonly says by then. */
+static bool
+is_next_source(const struct log_setup *setup)
+{
+    return setup->is_implied ||
+           (log_setup_is_kept(setup) && save_rules_exist(setup->settings) &&
+            atomic_load(&log_setup_facts(setup)->can_open));
+}
+
 /* With appendonly no the log has only what memory has no room for, and the next
  * start removes it: not one that was kept, and whose directive got lost. */
 static void
 note_kept(const struct log_setup *setup)
 {
-    if (setup->disk == NULL ||
-        (log_disk_note(setup->disk, LOG_DISK_IMPLIED, setup->is_implied) ==
-             ERR_OK &&
-         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
-             ERR_OK &&
-         log_disk_note(setup->disk, LOG_DISK_TIER, log_setup_has_tier(setup)) ==
-             ERR_OK))
+    if (setup->disk == NULL) return;
+    /* The last snapshot is as outdated as after a flush. */
+    if (!log_setup_is_kept(setup) && log_disk_has(setup->disk, LOG_DISK_KEPT))
+        atomic_store(&log_setup_facts(setup)->was_flushed, true);
+    if (log_disk_note(setup->disk, LOG_DISK_IMPLIED, is_next_source(setup)) ==
+            ERR_OK &&
+        log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
+            ERR_OK &&
+        log_disk_note(setup->disk, LOG_DISK_TIER, log_setup_has_tier(setup)) ==
+            ERR_OK)
         return;
     log_line(LOG_LEVEL_WARNING,
              "Cannot update the marker files in the commit log directory: %s",
@@ -312,6 +326,16 @@ log_setup_open_temporary(struct log_setup *setup)
     return is_open;
 }
 
+void
+log_setup_note_snapshot(struct log_setup *setup)
+{
+    log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
+    /* A start with appendonly yes would prefer the log that this run ended. */
+    if (!log_setup_is_wanted(setup) &&
+        save_rules_apply(node_shared(setup->node)))
+        log_setup_discard(setup);
+}
+
 static void
 report_save(struct log_setup *setup)
 {
@@ -322,7 +346,8 @@ report_save(struct log_setup *setup)
     if (began_ms <= setup->reported_save_ms) return; /* it served a backup */
     setup->reported_save_ms = began_ms;
     if (!atomic_load(&log_setup_facts(setup)->save_failed)) {
-        log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
+        if (!atomic_load(&log_setup_facts(setup)->wants_cancel))
+            log_setup_note_snapshot(setup);
         return;
     }
     log_stats(setup->log, &stats);
@@ -360,6 +385,15 @@ log_setup_remove(struct log_setup *setup)
                  strerror(errno));
     }
     return err;
+}
+
+void
+log_setup_discard(struct log_setup *setup)
+{
+    if (setup->disk != NULL &&
+        log_disk_note(setup->disk, LOG_DISK_IMPLIED, false) == ERR_OK &&
+        log_disk_note(setup->disk, LOG_DISK_KEPT, false) == ERR_OK)
+        (void)!log_setup_remove(setup);
 }
 
 int
@@ -420,34 +454,41 @@ log_setup_imply(struct log_setup *setup, bool is_on)
         return;
     setup->is_implied = is_on;
     log_line(LOG_LEVEL_NOTICE,
-             is_on ? "appendonly is on, because a ring saves its data in the "
-                     "commit log"
-                   : "appendonly is off again, because there is no save rule");
+             is_on ? "appendonly is on, because the save rules keep this "
+                     "node's data in the commit log"
+                   : "appendonly is off again, because no save rule needs it");
 }
 
-/* Return true if appendonly has changed. */
-static bool
+static void
 follow_save_rules(struct log_setup *setup)
 {
-    bool is_needed = save_needs_log(setup->node) &&
-                     atomic_load(&log_setup_facts(setup)->can_open);
-
-    if (atomic_load(&node_shared(setup->node)->loading.is_on) ||
-        (is_needed ? settings_int(setup->settings, SETTING_APPENDONLY) != 0
-                   : !setup->is_implied))
-        return false;
-    log_setup_imply(setup, is_needed);
-    return true;
+    if (atomic_load(&node_shared(setup->node)->loading.is_on)) return;
+    if (!save_needs_log(setup->node)) {
+        if (setup->is_implied && !save_needed_log(setup->node))
+            log_setup_imply(setup, false);
+    } else if (settings_int(setup->settings, SETTING_APPENDONLY) == 0 &&
+               atomic_load(&log_setup_facts(setup)->can_open)) {
+        log_setup_imply(setup, true);
+    }
 }
 
 void
 log_setup_changed(struct log_setup *setup, enum setting id)
 {
+    bool was_implied;
+
     lock_take(&setup->lock);
+    was_implied = setup->is_implied;
     if (id == SETTING_APPENDONLY) setup->is_implied = false;
+    follow_save_rules(setup);
     /* who reads the log back looks at the settings in the end */
-    if ((follow_save_rules(setup) || id != SETTING_SAVE) && setup->load == NULL)
-        log_setup_follow_settings(setup);
+    if (setup->load == NULL) log_setup_follow_settings(setup);
+    if (setup->load == NULL && save_is_in_ring(setup->node)) {
+        /* The snapshot would be outdated if the node were ever alone again. */
+        snapshot_dir_end_autoload(setup->dir_fd);
+        if (was_implied && !log_setup_is_wanted(setup))
+            log_setup_discard(setup);
+    }
     lock_drop(&setup->lock);
 }
 

@@ -45,7 +45,8 @@ struct log_setup {
     struct log_disk *_Atomic kicked; /* whichever `log` is on */
     struct retired_log *retired;     /* owned */
     int64_t reported_save_ms;        /* when that save began */
-    bool is_implied; /* appendonly is on only for save_needs_log() */
+    bool is_implied;    /* appendonly is on only for save_needs_log() */
+    bool has_fresh_log; /* the last run kept one; see upgrade.h */
     bool loads_snapshot;
     struct log_load *load; /* NULL: nothing is being read */
     struct rdb_load rdb;   /* prepared before log_start_prepare */
@@ -96,7 +97,11 @@ WARN_UNUSED int log_setup_open(struct log_setup *setup,
                                uint32_t count, bool is_new);
 /* Delete the log's files. */
 WARN_UNUSED int log_setup_remove(struct log_setup *setup);
-/* Delete them, and open a new log. */
+/* Delete a log that this run has opened and closed, with its markers. */
+void log_setup_discard(struct log_setup *setup);
+/* A snapshot is complete. It replaces a log that this run has closed. */
+void log_setup_note_snapshot(struct log_setup *setup);
+/* Delete the log's files, and open a new log. */
 WARN_UNUSED int log_setup_open_empty(struct log_setup *setup);
 /* A temporary log is also deleted. */
 void log_setup_close(struct log_setup *setup);

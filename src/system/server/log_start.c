@@ -16,6 +16,7 @@
 #include "system/os/disk/snapshot_dir.h"
 #include "system/os/loop/loop.h"
 #include "system/os/process/process.h"
+#include "system/server/identity.h"
 #include "system/server/log_survey.h"
 #include "system/server/prepare.h"
 
@@ -154,43 +155,48 @@ begin_rdb(struct log_setup *setup)
     return ERR_OK;
 }
 
-/* Decide whether this run can take snapshots, and loads the last one. */
-static void
-plan_snapshots(struct log_setup *setup)
+static enum save_obstacle
+examine_directory(const struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    bool is_reserved = snapshot_dir_is_reserved(name);
+
+    mem_free(name);
+    if (is_reserved) return SAVE_RESERVED_NAME;
+    if (faccessat(setup->dir_fd, ".", W_OK, 0) != 0) return SAVE_READ_ONLY;
+    return snapshot_dir_has_links(setup->dir_fd, IDENTITY_FILE)
+               ? SAVE_UNHINDERED
+               : SAVE_NO_LINKS;
+}
+
+/* Decide whether this run can take snapshots, and loads the last one. */
+static void
+plan_snapshots(struct log_setup *setup, enum save_obstacle directory)
+{
     struct log_facts *facts = log_setup_facts(setup);
-    bool can_open = !snapshot_dir_is_reserved(name);
-    bool is_writable = faccessat(setup->dir_fd, ".", W_OK, 0) == 0;
+    bool can_open = directory != SAVE_RESERVED_NAME;
     bool is_in_ring = save_was_in_ring(setup->node);
     bool has_snapshot = can_open && snapshot_dir_find_autoload(setup->dir_fd);
 
-    mem_free(name);
     if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
     if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_BACKUP);
     facts->can_open = facts->is_on_demand = can_open;
-    if (!is_writable) save_ignore_rules(setup->node);
-    facts->is_reloaded = can_open && is_writable && !is_in_ring;
+    save_limit_directory(setup->node, directory);
+    facts->is_reloaded = directory == SAVE_UNHINDERED && !is_in_ring;
+    facts->cannot_save = !can_open || directory == SAVE_READ_ONLY;
+    setup->rdb.lacks_links = directory == SAVE_NO_LINKS;
+    /* With appendonly, the snapshot becomes the log if there is none yet. */
     setup->loads_snapshot =
-        has_snapshot && !log_setup_is_kept(setup) && !is_in_ring;
+        has_snapshot && !is_in_ring &&
+        (!log_setup_is_kept(setup) ||
+         !rdb_load_has_segments(setup->settings, setup->dir_fd));
     if (has_snapshot && !setup->loads_snapshot && !setup->is_implied) {
-        log_line(
-            LOG_LEVEL_WARNING, "The directory '" SNAPSHOT "' is not loaded: %s",
-            log_setup_is_kept(setup)
-                ? "with appendonly yes, only the commit log is. To convert "
-                  "a snapshot, load it with appendonly no and use CONFIG "
-                  "SET appendonly yes"
-                : "in a ring, it could bring deleted keys back");
-    }
-    facts->cannot_save = !(can_open && is_writable);
-    if (facts->cannot_save && !log_setup_is_kept(setup) &&
-        save_rules_exist(setup->settings)) {
         log_line(LOG_LEVEL_WARNING,
-                 "save has no effect, and all data is lost at a restart: %s",
-                 can_open
-                     ? "the data directory is not writable"
-                     : "snapshots need the directory that appenddirname names");
+                 "The directory '" SNAPSHOT "' is not loaded: %s",
+                 is_in_ring ? "in a ring, it could bring deleted keys back"
+                            : "with appendonly yes, only the commit log is");
     }
+    if (has_snapshot && is_in_ring) snapshot_dir_end_autoload(setup->dir_fd);
 }
 
 /* Recovery may rename and truncate files, so it works on links to them. */
@@ -198,18 +204,20 @@ static int
 link_snapshot(struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
-    int err = log_setup_has_tier(setup) ? log_setup_remove(setup)
-                                        : log_setup_make_temporary(setup);
+    bool is_lasting = log_setup_is_wanted(setup);
+    int err =
+        is_lasting ? log_setup_remove(setup) : log_setup_make_temporary(setup);
 
     if (err == ERR_OK)
-        err = snapshot_dir_link(setup->dir_fd, log_setup_has_tier(setup)
-                                                   ? name
-                                                   : SNAPSHOT_TEMPORARY);
+        err = snapshot_dir_link(setup->dir_fd,
+                                is_lasting ? name : SNAPSHOT_TEMPORARY);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING,
                  "cannot start: cannot load the directory '" SNAPSHOT
                  "': %s; move it away to do without it",
                  strerror(errno));
+        /* The next start must not take a part of it for the log. */
+        if (is_lasting) log_setup_discard(setup);
     }
     mem_free(name);
     return err;
@@ -255,18 +263,61 @@ has_note(const struct log_setup *setup, enum log_disk_note note)
     return has_it;
 }
 
-/* A ring member with a save rule also takes over a log that appendonly has
- * kept, because it would otherwise replace it by an empty one. */
-static void
-find_implied_log(struct log_setup *setup)
+/* Save rules also take over a log that only appendonly has kept. If later runs
+ * went without it, it could bring deleted keys back. A ring member with its own
+ * rule still loads it, rather than replace it by an empty one. */
+static bool
+takes_over_log(const struct log_setup *setup, enum save_obstacle directory)
 {
-    if (settings_int(setup->settings, SETTING_APPENDONLY) != 0 ||
-        !(has_note(setup, LOG_DISK_IMPLIED) ||
-          (has_note(setup, LOG_DISK_KEPT) && save_was_in_ring(setup->node) &&
-           save_rules_exist(setup->settings))))
+    return (directory == SAVE_UNHINDERED || directory == SAVE_NO_LINKS) &&
+           has_note(setup, LOG_DISK_KEPT) &&
+           save_rules_imply_log(setup->settings) &&
+           (setup->has_fresh_log ||
+            (save_was_in_ring(setup->node) &&
+             settings_is_set(setup->settings, SETTING_SAVE)));
+}
+
+/* File times say that it is abandoned, which is no proof enough to delete it.
+ */
+static void
+set_log_aside(struct log_setup *setup)
+{
+    if (log_setup_open_disk(setup) != ERR_OK ||
+        log_disk_retire(setup->disk, UINT64_MAX) != ERR_OK)
         return;
-    log_setup_imply(setup, true);
-    save_begin_with_log(setup->node);
+    log_setup_discard(setup);
+    log_line(LOG_LEVEL_WARNING,
+             "The last run did not use the commit log, so it is not loaded. "
+             "Its files now end in " LOG_DISK_STALE ", and can be deleted");
+}
+
+/* A disk tier writes a log anyway, and snapshots would pin a second copy of it.
+ * So under the default rules a single node keeps that log, from an empty one
+ * on.
+ */
+static bool
+begins_tier_log(struct log_setup *setup)
+{
+    return log_setup_has_tier(setup) && !save_was_in_ring(setup->node) &&
+           !settings_is_set(setup->settings, SETTING_SAVE) &&
+           save_rules_imply_log(setup->settings) &&
+           !has_note(setup, LOG_DISK_KEPT) && log_setup_remove(setup) == ERR_OK;
+}
+
+static void
+find_implied_log(struct log_setup *setup, enum save_obstacle directory)
+{
+    if (settings_int(setup->settings, SETTING_APPENDONLY) != 0) return;
+    if (has_note(setup, LOG_DISK_IMPLIED) || takes_over_log(setup, directory) ||
+        (directory == SAVE_UNHINDERED && begins_tier_log(setup))) {
+        log_setup_imply(setup, true);
+        save_begin_with_log(setup->node);
+    } else if (save_was_in_ring(setup->node)) {
+        save_begin_empty(setup->node);
+        if (directory == SAVE_UNHINDERED && has_note(setup, LOG_DISK_KEPT) &&
+            save_rules_imply_log(setup->settings) && !log_setup_has_tier(setup))
+            set_log_aside(setup);
+    }
 }
 
 static void
@@ -282,16 +333,21 @@ begin_order(struct log_setup *setup)
 int
 log_start_prepare(struct log_setup *setup)
 {
+    enum save_obstacle directory = examine_directory(setup);
     int err;
 
     setup->next_id = 1;
-    find_implied_log(setup);
+    find_implied_log(setup, directory);
     begin_order(setup);
-    plan_snapshots(setup);
+    plan_snapshots(setup, directory);
     err = begin_rdb(setup);
     if (err != ERR_OK) return err;
     tell_ignored(setup);
     if (log_setup_is_wanted(setup)) err = log_setup_open_disk(setup);
+    /* This run may end while it loads, and the log would then look abandoned.
+     */
+    if (err == ERR_OK && setup->is_implied)
+        (void)log_disk_note(setup->disk, LOG_DISK_IMPLIED, true);
     if (err != ERR_OK) return err;
     if (log_setup_has_tier(setup)) begin_tier(setup);
     if (log_setup_has_tier(setup) && !log_setup_is_kept(setup) &&

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
+#include "node/storage/save.h"
 #include "system/os/process/clock.h"
 
 enum { PATIENCE_MS = 10 * 1000 }; /* for free space */
@@ -60,14 +61,26 @@ log_stop(struct log_setup *setup)
     lock_drop(&setup->lock);
     if (setup->has_loader) (void)pthread_join(setup->loader, NULL);
     setup->has_loader = false;
+    if (setup->is_implied && save_is_log_useless(setup->node)) {
+        log_line(
+            LOG_LEVEL_WARNING,
+            "Deleting the commit log, because the disk was too small for "
+            "this node's copy. The next start gets the keys from the ring");
+        log_setup_close(setup);
+        log_setup_discard(setup);
+        return true;
+    }
     if (setup->temporary == NULL || log_setup_facts(setup)->saves_at_exit)
         finish(setup);
     if (log_setup_facts(setup)->saves_at_exit && !log_setup_is_kept(setup)) {
         is_saved = take_last_snapshot(setup);
-        log_line(is_saved ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
-                 is_saved ? "Snapshot saved"
-                          : "The snapshot lacks the writes of the last moments "
-                            "before the stop; check the disk");
+        if (is_saved) {
+            log_setup_note_snapshot(setup);
+        } else {
+            log_line(LOG_LEVEL_WARNING,
+                     "The snapshot lacks the writes of the last moments "
+                     "before the stop; check the disk");
+        }
     }
     log_setup_close(setup);
     return is_saved;

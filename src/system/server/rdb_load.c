@@ -38,8 +38,8 @@ enum { REST_US = 1000, SKIPPED_LINES_MAX = 1000, LOGGED_NAME_BYTES = 200 };
 
 /* ---- deciding ---- */
 
-static bool
-has_segments(const struct settings *settings, int dir_fd)
+bool
+rdb_load_has_segments(const struct settings *settings, int dir_fd)
 {
     char *name = settings_text(settings, SETTING_APPENDDIRNAME);
     int fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -133,8 +133,7 @@ refuses_rdb(const struct settings *settings, const char *name)
         return false;
     }
     if (access(name, R_OK) == 0 &&
-        (access(".", W_OK) == 0 || (settings_is_set(settings, SETTING_SAVE) &&
-                                    !save_rules_exist(settings))))
+        (access(".", W_OK) == 0 || !save_rules_exist(settings)))
         return false;
     log_denial(name);
     return true;
@@ -147,46 +146,8 @@ has_own_data(const struct settings *settings)
     struct stat marker;
 
     return (stat(MARKER, &marker) != 0 || marker.st_size == 0) &&
-           (has_segments(settings, AT_FDCWD) ||
-            (!settings_int(settings, SETTING_APPENDONLY) &&
-             access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) == 0));
-}
-
-static bool
-refuses_old_snapshot(const struct settings *settings)
-{
-    char *name = settings_text(settings, SETTING_APPENDDIRNAME);
-    int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_old = fd >= 0 && log_disk_has_at(fd, LOG_DISK_KEPT) &&
-                  !log_disk_has_at(fd, LOG_DISK_IMPLIED);
-
-    if (is_old)
-        log_line(LOG_LEVEL_WARNING,
-                 "cannot start: the latest writes are in '%s', which "
-                 "appendonly no does not load. Start with appendonly yes, or "
-                 "move it away to load the older snapshot",
-                 name);
-    if (fd >= 0) (void)close(fd);
-    mem_free(name);
-    return is_old;
-}
-
-/* Unlike Redis, Kula updates either the snapshot or the log. So a change of
- * appendonly between two runs would load the wrong one. */
-static bool
-refuses_switch(const struct settings *settings)
-{
-    if (access(RDB_LOAD_ORIGIN, F_OK) != 0 ||
-        access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) != 0)
-        return false;
-    if (!settings_int(settings, SETTING_APPENDONLY))
-        return refuses_old_snapshot(settings);
-    if (has_segments(settings, AT_FDCWD)) return false;
-    log_line(LOG_LEVEL_WARNING,
-             "cannot start: the keys are in '" SNAPSHOT
-             "', which appendonly yes does not load. Start with appendonly no, "
-             "and run CONFIG SET appendonly yes and CONFIG REWRITE");
-    return true;
+           (rdb_load_has_segments(settings, AT_FDCWD) ||
+            access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) == 0);
 }
 
 /* Kula's own exports begin with another field. */
@@ -262,7 +223,7 @@ rdb_load_prepare(struct rdb_load *load, const struct settings *settings)
         if (settings_is_default(settings, SETTING_RING_SEEDS) &&
             refuses_newer_files(settings))
             return ERR_STATE;
-        return refuses_switch(settings) ? ERR_STATE : ERR_OK;
+        return ERR_OK;
     }
     load->name = find_file(settings, AT_FDCWD);
     if (!has_own_data(settings) &&
@@ -299,19 +260,18 @@ rdb_load_begin(struct rdb_load *load, struct cmd_shared *shared, int dir_fd)
     load->shared = shared;
     load->dir_fd = dir_fd;
     if (fstatat(dir_fd, MARKER, &marker, 0) != 0) {
-        if (has_segments(shared->settings, dir_fd)) rdb_load_deinit(load);
+        if (rdb_load_has_segments(shared->settings, dir_fd))
+            rdb_load_deinit(load);
         return ERR_OK;
     }
     rdb_load_deinit(load);
     load->name = find_file(shared->settings, dir_fd);
-    if (has_segments(shared->settings, dir_fd)) {
+    if (rdb_load_has_segments(shared->settings, dir_fd)) {
         load->has_old_log = marker.st_size > 0;
         if (!load->has_old_log) rdb_load_deinit(load);
     }
     if (load->name == NULL) return ERR_OK;
-    if (small_file_save(dir_fd, MARKER, BYTES_LIT("loading\n"), why) ==
-            ERR_OK &&
-        small_file_save(dir_fd, RDB_LOAD_ORIGIN, BYTES_LIT(""), why) == ERR_OK)
+    if (small_file_save(dir_fd, MARKER, BYTES_LIT("loading\n"), why) == ERR_OK)
         return ERR_OK;
     log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
     return ERR_SYSTEM;
@@ -631,14 +591,19 @@ static void
 save_loaded(struct loading *loading)
 {
     const struct rdb_load *load = loading->load;
+    const struct settings *settings = load->shared->settings;
 
+    if (load->lacks_links && save_rules_exist(settings) &&
+        settings_int(settings, SETTING_APPENDONLY) == 0)
+        loading->error = "its keys cannot be saved; a snapshot needs hard "
+                         "links, so set appendonly yes";
     if (load->is_stopped || !save_rules_can_apply(load->shared)) return;
     (void)save_schedule(load->shared, clock_mono_ms());
     while (save_state(load->shared) != SAVE_NONE && !load->is_stopped)
         clock_rest(REST_US);
     if (save_rules_have_failed(load->shared))
         loading->error = "its keys cannot be saved; a snapshot needs free disk "
-                         "space and hard links";
+                         "space";
 }
 
 int

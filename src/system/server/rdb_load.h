@@ -12,12 +12,10 @@
 
 #include "redis/command/command.h"
 
-/* An empty file in a directory whose data came from dump.rdb. */
-#define RDB_LOAD_ORIGIN "kula.from-redis"
-
 struct rdb_load {
     char *name;       /* owned; NULL: there is nothing to load */
     bool has_old_log; /* of an interrupted load; it is to be discarded */
+    bool lacks_links; /* so no snapshot can replace the file */
     int dir_fd;
     struct cmd_shared *shared;
     void (*kick)(void *self); /* wakes the commit log's thread */
@@ -25,6 +23,9 @@ struct rdb_load {
     _Atomic bool is_stopped;
 };
 
+/* Return true if the data directory has a commit log, which wins over the file.
+ */
+bool rdb_load_has_segments(const struct settings *settings, int dir_fd);
 /* Call in the data directory before the identity is loaded. ERR_STATE: the
  * node would lose data that Redis keeps. That is logged, and no file changed.
  */

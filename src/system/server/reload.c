@@ -6,6 +6,7 @@
 #include "cluster/diagnosis/diagnosis.h"
 #include "config/choices.h"
 #include "config/min_replicas.h"
+#include "node/reports/unsaved.h"
 #include "node/services/settings/access.h"
 #include "redis/command/acl/user_file.h"
 #include "system/server/acl_file.h"
@@ -200,11 +201,8 @@ static bool
 apply_all(struct reload *reload, const struct settings *settings,
           struct node *node, struct buf *problems)
 {
-    struct edits *edits = edits_new(
-        &reload->lines, settings, node,
-        (struct edits_facts){.rotates_secret = can_rotate(reload, settings),
-                             .has_default_save =
-                                 reload->default_save == DEFAULT_SAVE_ALONE});
+    struct edits *edits =
+        edits_new(&reload->lines, settings, node, can_rotate(reload, settings));
     struct user_list users = {0};
     struct buf secret = {0};
     bool is_ok = ring_serial_admits(&reload->serial, settings, problems) &&
@@ -270,7 +268,7 @@ reload_report(struct reload *reload, struct node *node,
         .command = ""};
 
     if (secrets_changes(reload->link) > 0) sink->take(sink->self, &rotation);
-    default_save_report(reload->default_save, reload->running, sink);
+    unsaved_report(node, sink);
     ring_serial_report(&reload->serial, reload->running, sink);
     file_lines_report(&reload->lines, node, sink);
 }

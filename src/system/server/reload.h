@@ -9,7 +9,6 @@
 #define SYSTEM_SERVER_RELOAD_H
 
 #include "node/node.h"
-#include "system/server/default_save.h"
 #include "system/server/limit_guard.h"
 #include "system/server/options.h"
 #include "system/server/ring_serial.h"
@@ -22,7 +21,6 @@ struct reload {
     struct file_lines lines;
     struct limit_guard limit;
     struct ring_serial serial;
-    enum default_save default_save;
     int64_t polled_ms;
     struct buf polled_secret;
 };

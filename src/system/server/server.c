@@ -342,8 +342,6 @@ serve(struct server *server)
 {
     int err;
 
-    server->reload.default_save =
-        default_save_begin(server->settings, server->identity.dir_fd);
     settings_freeze(server->settings);
     write_pid_file(server);
     prepare_announce(server->settings, server->loops, server->worker_count);
@@ -379,6 +377,7 @@ begin_log(struct server *server)
     server->log.self = server;
     server->log.loops = server->loops;
     server->log.joins_copies = server->upgrade.is_pending;
+    server->log.has_fresh_log = server->upgrade.has_fresh_log;
     return log_start_prepare(&server->log);
 }
 

@@ -140,8 +140,6 @@ server_hooks_tick(void *self)
     if (server->is_serving && !server->has_failed &&
         !reload_tick(&server->reload, server->node))
         server_hooks_fail(server);
-    default_save_tick(&server->reload.default_save, server->node,
-                      server->identity.dir_fd);
     start_timer_set_saving(server->start_timer, save_is_stopping(server->node));
     if (server->is_serving) mistakes_tick(server->node);
     if (server->is_serving)

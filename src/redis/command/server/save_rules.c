@@ -10,8 +10,26 @@ enum { RETRY_MS = 5000 }; /* after a failure, as in Redis */
 bool
 save_rules_exist(const struct settings *settings)
 {
-    return settings_is_set(settings, SETTING_SAVE) &&
-           !settings_text_is(settings, SETTING_SAVE, BYTES_LIT(""));
+    return !settings_text_is(settings, SETTING_SAVE, BYTES_LIT(""));
+}
+
+bool
+save_rules_imply_log(const struct settings *settings)
+{
+    return save_rules_exist(settings) &&
+           (settings_is_set(settings, SETTING_SAVE) ||
+            !settings_is_set(settings, SETTING_APPENDONLY));
+}
+
+const char *
+save_rules_way_out(const struct settings *settings)
+{
+    if (!save_rules_exist(settings) ||
+        settings_int(settings, SETTING_DISK_MAX_BYTES) > 0 ||
+        (settings_int(settings, SETTING_APPENDONLY) != 0 &&
+         !settings_is_computed(settings, SETTING_APPENDONLY)))
+        return "";
+    return " To keep the keys only in memory, set save \"\".";
 }
 
 bool
@@ -24,8 +42,7 @@ save_rules_can_apply(const struct cmd_shared *shared)
 bool
 save_rules_apply(const struct cmd_shared *shared)
 {
-    return save_rules_can_apply(shared) &&
-           !settings_text_is(shared->settings, SETTING_SAVE, BYTES_LIT(""));
+    return save_rules_can_apply(shared) && save_rules_exist(shared->settings);
 }
 
 bool

@@ -10,8 +10,13 @@
 
 #include "redis/command/command.h"
 
-/* Counts only configured rules, not those of server/default_save.h. */
 bool save_rules_exist(const struct settings *settings);
+/* Return true if the rules ask for a log in a ring. The default ones yield to
+ * an explicit appendonly. */
+bool save_rules_imply_log(const struct settings *settings);
+/* Return a sentence, after a space, that names save "" if that alone would end
+ * the use of the disk. Otherwise return "". */
+const char *save_rules_way_out(const struct settings *settings);
 /* Return true if a snapshot is what the next start would load. */
 bool save_rules_can_apply(const struct cmd_shared *shared);
 bool save_rules_apply(const struct cmd_shared *shared);

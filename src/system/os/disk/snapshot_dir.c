@@ -31,6 +31,23 @@ snapshot_dir_find_autoload(int data_fd)
            (errno != ENOENT && errno != ENOTDIR);
 }
 
+void
+snapshot_dir_end_autoload(int data_fd)
+{
+    (void)unlinkat(data_fd, SNAPSHOT "/" SNAPSHOT_AUTOLOAD, 0);
+}
+
+bool
+snapshot_dir_has_links(int data_fd, const char *file)
+{
+    static const char probe[] = "kula.link-test";
+    int error = linkat(data_fd, file, data_fd, probe, 0) == 0 ? 0 : errno;
+
+    (void)unlinkat(data_fd, probe, 0);
+    return error != EPERM && error != EOPNOTSUPP && error != ENOSYS &&
+           error != EMLINK;
+}
+
 /* Return 0 or an errno. */
 static int
 link_all(DIR *from, int to_fd)

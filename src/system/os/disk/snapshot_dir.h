@@ -21,6 +21,10 @@ bool snapshot_dir_is_reserved(const char *name);
 /* Return true if there is a snapshot with SNAPSHOT_AUTOLOAD. Puts the previous
  * one back if a crash interrupted its replacement. */
 bool snapshot_dir_find_autoload(int data_fd);
+/* Keep any start from loading the snapshot by itself. */
+void snapshot_dir_end_autoload(int data_fd);
+/* Return false if the file system refuses a hard link to this existing file. */
+bool snapshot_dir_has_links(int data_fd, const char *file);
 /* Link the snapshot's log into the directory `name`, which has no log.
  * ERR_SYSTEM: errno. */
 WARN_UNUSED int snapshot_dir_link(int data_fd, const char *name);

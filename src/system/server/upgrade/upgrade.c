@@ -144,9 +144,11 @@ survey(struct upgrade *upgrade, const struct settings *settings,
     struct members *members = read_members(settings, identity);
 
     if (members == NULL) return;
-    upgrade->is_pending = true;
-    upgrade->is_unhealthy =
-        members_count(members) > 1 && !has_stopped_healthy(members);
+    if (identity->version < ORDERED_VERSION) {
+        upgrade->is_pending = true;
+        upgrade->is_unhealthy =
+            members_count(members) > 1 && !has_stopped_healthy(members);
+    }
     /* An incarnation is the wall time at which a run began. */
     upgrade->has_fresh_log =
         was_log_kept_since(settings, members_life(members).began);
@@ -210,8 +212,10 @@ upgrade_begin(struct upgrade *upgrade, struct settings *settings,
     int err = ERR_OK;
 
     upgrade->dir_fd = identity->dir_fd;
-    if (identity->version < ORDERED_VERSION) {
+    if (identity->version < ORDERED_VERSION ||
+        settings_int(settings, SETTING_APPENDONLY) == 0)
         survey(upgrade, settings, identity);
+    if (identity->version < ORDERED_VERSION) {
         err = convert(upgrade, settings, identity);
         ring->stopped = bytes_of(NULL, 0);
     }

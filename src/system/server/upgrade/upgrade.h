@@ -22,7 +22,7 @@ struct upgrade {
     int dir_fd;         /* borrowed */
     bool is_pending;    /* kula.upgrade exists */
     bool is_unhealthy;  /* a ring member without a record of a healthy stop */
-    bool has_fresh_log; /* the old release's last run kept a commit log */
+    bool has_fresh_log; /* the last run kept a commit log */
     bool is_joined;
     uint64_t joined_at; /* the log's position then */
 };

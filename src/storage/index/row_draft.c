@@ -15,6 +15,7 @@ enum {
         1 << 20, /* splitting more would hold the slot too long */
     FIELD_COST = 100,
     SPLIT_COST = 40, /* of a byte */
+    TERM_COST = 100, /* to add it to the map */
 };
 
 /* Return what the row's text keeps of a field. */
@@ -27,8 +28,22 @@ copied_value(const struct schema_field *field, struct bytes value)
     return value;
 }
 
-/* Return the terms, and set the hash of the values that they come from. */
-static struct term_list
+/* Return true if the row's terms come from values with this hash. */
+static bool
+has_terms_of(const struct row_table *table, const struct row_text *text,
+             uint64_t source)
+{
+    size_t bytes;
+
+    if (text == NULL || text->term_count == 0) return false;
+    bytes = text->key_size + text->ends[table->schema->field_count - 1];
+    return memcmp((const char *)text + row_source_offset(table, bytes), &source,
+                  sizeof(source)) == 0;
+}
+
+/* Return the number of terms, and set the hash of the values that they come
+ * from. */
+static uint32_t
 draft_terms(struct row_drafter *drafter, const struct row_table *table,
             struct row *row, uint64_t *source, uint64_t *cost)
 {
@@ -36,7 +51,6 @@ draft_terms(struct row_drafter *drafter, const struct row_table *table,
     const struct schema *schema = table->schema;
     struct document *document = &drafter->document;
     struct row_draft *draft = &drafter->draft;
-    struct term_list old = {0};
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < schema->field_count; i++) {
@@ -48,22 +62,23 @@ draft_terms(struct row_drafter *drafter, const struct row_table *table,
         if (bytes <= LISTED_BYTES_MAX)
             *source = hash_mix(*source + i, hash_bytes(key, value));
     }
-    if (row->text != NULL) old = row_terms(table, row);
+    draft->terms = (struct term_list){0};
     draft->length = 0;
     draft->is_unlisted = bytes > LISTED_BYTES_MAX;
     draft->has_old_terms =
-        !draft->is_unlisted && old.count > 0 && old.entries[-1] == *source;
-    if (draft->is_unlisted) return (struct term_list){0};
+        !draft->is_unlisted && has_terms_of(table, row->text, *source);
+    if (draft->is_unlisted) return 0;
     if (draft->has_old_terms) {
         draft->length = row_block_of(row)->lengths[row->at];
         *cost += bytes / 2;
-        return old;
+        return row->text->term_count;
     }
     terms_read(&document->terms, &drafter->words, schema, document->values, key,
                NULL);
     draft->length = document->terms.length;
-    *cost += SPLIT_COST * bytes;
-    return document->terms.list;
+    draft->terms = document->terms.list;
+    *cost += SPLIT_COST * bytes + (uint64_t)TERM_COST * draft->terms.count;
+    return draft->terms.count;
 }
 
 /* Write the codes of one field's vectors. Return the cost. */
@@ -141,7 +156,8 @@ draft_cell(struct row_draft *draft, const struct schema_field *field,
     draft->is_present[i] = value.data != NULL;
     draft->is_omitted[i] = value.size > ROW_VALUE_MAX;
     cell->number = (double)NAN;
-    if (field->type == SCHEMA_NUMERIC && value.size == sizeof(double))
+    if (field->type == SCHEMA_NUMERIC && value.data != NULL &&
+        value.size == sizeof(double))
         memcpy(cell, value.data, value.size);
     if (field->type == SCHEMA_VECTOR) {
         size_t size =
@@ -181,17 +197,18 @@ row_draft_make(struct row_drafter *drafter, const struct row_table *table,
     struct row_draft *draft = &drafter->draft;
     size_t start = key.size, size;
     size_t beside = table->row_bytes, old_size = row_table_charge(table, row);
-    struct term_list terms;
+    uint32_t term_count;
     uint64_t source = 0;
     char *text;
 
     drafter->words.has_failed = false;
     draft->fine = draft->coarse = NULL;
-    terms = draft_terms(drafter, table, row, &source, cost);
+    term_count = draft_terms(drafter, table, row, &source, cost);
+    beside += (size_t)term_count * TERM_MAP_POSTING_BYTES;
     for (uint32_t i = 0; i < schema->field_count; i++)
         start += copied_value(&schema->fields[i], values[i]).size;
-    size = start = row_terms_offset(table, start);
-    if (terms.count > 0) size += (1 + (size_t)terms.count) * sizeof(source);
+    size = start = row_source_offset(table, start);
+    if (term_count > 0) size += sizeof(source);
     for (uint32_t i = 0; i < schema->field_count; i++) {
         struct bytes value = values[i];
 
@@ -209,12 +226,8 @@ row_draft_make(struct row_drafter *drafter, const struct row_table *table,
     if (draft->text == NULL) return false;
     text = (char *)draft->text;
     write_values(draft->text, schema, key, values);
-    draft->text->term_count = terms.count;
-    if (terms.count > 0) {
-        memcpy(text + start, &source, sizeof(source));
-        memcpy(text + start + sizeof(source), terms.entries,
-               terms.count * sizeof(source));
-    }
+    draft->text->term_count = term_count;
+    if (term_count > 0) memcpy(text + start, &source, sizeof(source));
     for (uint32_t i = 0; i < schema->field_count; i++) {
         *cost += FIELD_COST;
         if (is_pooled(table, i, values[i])) {

@@ -13,13 +13,15 @@ enum leaf_verdict { LEAF_NO, LEAF_YES, LEAF_UNKNOWN };
 
 /* A document or a row. */
 struct subject {
-    struct term_list terms;
+    struct term_list terms; /* at least those that the query names */
     uint32_t length;
     /* Get a value as document.h defines it. Return false if it is unknown. */
     bool (*read)(const struct subject *subject, uint32_t field,
                  struct bytes *value);
+    /* Return the entries of any term. */
+    struct term_list (*find)(const struct subject *subject, uint64_t hash);
     const void *source;
-    uint32_t at; /* for `read` */
+    uint32_t at; /* for `read` and `find` */
 };
 
 enum leaf_verdict leaf_test(struct query *query, const struct query_node *leaf,

@@ -23,11 +23,21 @@ read_value(const struct subject *subject, uint32_t field, struct bytes *value)
     return true;
 }
 
+static struct term_list
+find_term(const struct subject *subject, uint64_t hash)
+{
+    return terms_find(subject->terms, hash);
+}
+
 static struct subject
 subject_of(const struct document *document)
 {
-    return (struct subject){document->terms.list, document->terms.length,
-                            read_value, document, 0};
+    return (struct subject){document->terms.list,
+                            document->terms.length,
+                            read_value,
+                            find_term,
+                            document,
+                            0};
 }
 
 uint64_t

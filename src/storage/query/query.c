@@ -232,9 +232,10 @@ query_parse(const struct schema *schema, const struct hash_key *key,
     clamp(query, &pending);
     if (!keywords_have_failed(&in)) plan_query(&parser);
     buf_deinit(&query->words.folded);
-    /* The nodes' array may be half empty, and a tally triples the terms. */
+    /* The nodes' array may be half empty. A tally and a scan take about seven
+     * times the terms. */
     query->bytes +=
-        2 * sizeof(*query->nodes) * query->node_count + 3 * query->terms.room;
+        2 * sizeof(*query->nodes) * query->node_count + 8 * query->terms.room;
     if (!keywords_have_failed(&in)) return query;
     query_free(query);
     return NULL;

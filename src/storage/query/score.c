@@ -90,8 +90,8 @@ score_pattern(struct scoring *scoring, const struct query_node *leaf,
     rarity = tally_pattern_rarity(query, leaf, term);
     is_stem = scoring->first_kind == TERMS_STEM && term.size > 0;
     if (is_stem) term = bytes_of(term.data + 1, term.size - 1);
-    found = terms_find(scoring->subject->terms,
-                       terms_hash(query->key, scoring->first_kind, term));
+    found = scoring->subject->find(
+        scoring->subject, terms_hash(query->key, scoring->first_kind, term));
     *score = leaf->weight *
              score_term(scoring, rarity,
                         terms_frequency(query->schema, found, is_stem));

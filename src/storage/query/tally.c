@@ -82,6 +82,12 @@ tally_count_terms(struct query *query, struct term_list terms)
         query->tally->terms[wanted.entries - first].count++;
 }
 
+void
+tally_count_term(struct query *query, uint32_t term, uint64_t documents)
+{
+    query->tally->terms[term].count += documents;
+}
+
 /* Return true if the term is at *at. Otherwise it belongs there. */
 static bool
 find_expansion(const struct buf *pattern, struct bytes text, size_t *at)

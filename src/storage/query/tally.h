@@ -32,6 +32,8 @@ void tally_free(struct query *query);
 
 /* The caller adds to `documents` and `length` itself. */
 void tally_count_terms(struct query *query, struct term_list terms);
+/* Add documents that have the query's nth distinct term. */
+void tally_count_term(struct query *query, uint32_t term, uint64_t documents);
 /* Return false, and count nothing, if a value is unknown. */
 bool tally_count_patterns(struct query *query, const struct subject *subject);
 

@@ -10,15 +10,13 @@
 #include "base/err.h"
 
 enum {
-    COUNT_BITS = 9,
-    COUNT_MAX = (1 << COUNT_BITS) - 1,
     SLOTS_LEAST = 8,
     FIRST_SLOTS_MAX = 4096,
     WEIGHT_MAX = 1000000,
     STEM_WEIGHT_SHARE = 5,
 };
 
-_Static_assert(SCHEMA_FIELDS_MAX <= 1 << (TERMS_LOW_BITS - COUNT_BITS),
+_Static_assert(SCHEMA_FIELDS_MAX <= 1 << (TERMS_LOW_BITS - TERMS_COUNT_BITS),
                "a field's number fits an entry");
 
 struct term_slot {
@@ -46,7 +44,7 @@ terms_hash(const struct hash_key *key, uint32_t kind, struct bytes text)
 static uint32_t
 field_of(uint64_t entry)
 {
-    return (uint16_t)entry >> COUNT_BITS;
+    return (uint16_t)entry >> TERMS_COUNT_BITS;
 }
 
 static uint32_t
@@ -117,7 +115,7 @@ static uint64_t
 entry_of(const struct lister *lister, uint32_t kind, struct bytes text,
          uint32_t field)
 {
-    return terms_hash(lister->key, kind, text) | field << COUNT_BITS;
+    return terms_hash(lister->key, kind, text) | field << TERMS_COUNT_BITS;
 }
 
 static uint64_t
@@ -196,7 +194,7 @@ write_entries(const struct lister *lister)
         const struct term_slot *slot = &lister->slots[i];
 
         for (uint32_t left = slot->count, count; left > 0; left -= count) {
-            count = (left - 1) % COUNT_MAX + 1;
+            count = (left - 1) % TERMS_COUNT_MAX + 1;
             if (!insert(out, slot->entry | count))
                 lister->words->has_failed = true;
         }
@@ -276,20 +274,6 @@ skip_below(struct term_list *list, uint64_t hash)
     terms_skip(list, high);
 }
 
-void
-terms_prefetch(struct term_list list, struct term_list wanted)
-{
-    enum { WANTED_MAX = 4, NEAR = 4 };
-
-    PREFETCH(list.entries);
-    for (uint32_t i = 0; i < wanted.count && i < WANTED_MAX; i++) {
-        uint32_t at = likely_place(list.count, 0, wanted.entries[i]);
-
-        PREFETCH(list.entries + at - min_u64(at, NEAR));
-        PREFETCH(list.entries + min_u64(at + NEAR, list.count));
-    }
-}
-
 struct term_list
 terms_find(struct term_list list, uint64_t hash)
 {
@@ -336,7 +320,7 @@ terms_frequency(const struct schema *schema, struct term_list found,
 
         if (field->type == SCHEMA_TAG || (schema->options & SCHEMA_NOFREQS))
             return 1;
-        sum += (found.entries[i] & COUNT_MAX) * weight_of(field, is_stem);
+        sum += (found.entries[i] & TERMS_COUNT_MAX) * weight_of(field, is_stem);
     }
     return (double)sum;
 }

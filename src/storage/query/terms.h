@@ -1,10 +1,11 @@
 /*
  * terms.h - a document's words, stems and tags as a sorted list of hashes.
  *
- * The list decides and scores a word or tag without the text, so a row keeps
- * it. The hashes are keyed, so nobody can make up two terms that collide.
+ * The list decides and scores a word or tag without the text, so an index keeps
+ * its entries. The hashes are keyed, so nobody can make up two terms that
+ * collide.
  *
- *     entry:  | 48 bits of hash | 7 of field | 9 of occurrences |
+ *     entry:  | 48 bits of hash | 9 of field | 7 of occurrences |
  *
  * A larger count repeats the entry. A query's terms have the same hashes, and
  * use the other bits for flags.
@@ -18,7 +19,12 @@
 /* In place of a field's number: all text fields. */
 #define TERMS_ANY_TEXT UINT32_MAX
 
-enum { TERMS_LOW_BITS = 16, TERMS_STEMMED_BYTES = 4 };
+enum {
+    TERMS_LOW_BITS = 16,
+    TERMS_COUNT_BITS = 7,
+    TERMS_COUNT_MAX = (1 << TERMS_COUNT_BITS) - 1,
+    TERMS_STEMMED_BYTES = 4,
+};
 
 enum terms_kind {
     TERMS_WORD,
@@ -58,8 +64,6 @@ uint64_t terms_hash(const struct hash_key *key, uint32_t kind,
                     struct bytes text);
 /* Return the entries with this hash. */
 struct term_list terms_find(struct term_list list, uint64_t hash);
-/* Start loading where the list would have the first few wanted terms. */
-void terms_prefetch(struct term_list list, struct term_list wanted);
 /* Skip entries until both lists begin with the same hash. Return false if one
  * of them ends. The time follows the shorter list. */
 bool terms_align(struct term_list *one, struct term_list *other);

@@ -4,7 +4,8 @@ tests_unit_index_test_index_SOURCES = \
 	tests/support/fault.c \
 	tests/unit/index/test_memory.c \
 	tests/unit/index/test_quantized.c \
-	tests/unit/index/test_scan.c
+	tests/unit/index/test_scan.c \
+	tests/unit/index/test_terms.c
 tests_unit_index_test_index_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_index_test_index_LDADD = $(TEST_LDADD)
 

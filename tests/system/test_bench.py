@@ -249,4 +249,4 @@ def test_the_generator_refuses_bad_routes(tmp_path, text, error):
 @pytest.mark.full
 def test_the_search_benchmark_checks_its_replies():
     output = bench("search", "--keys", 1000, "--runs", 1)
-    assert len(re.findall(r" (met|MISSED)$", output, re.MULTILINE)) == 12
+    assert len(re.findall(r" (met|MISSED)$", output, re.MULTILINE)) == 14

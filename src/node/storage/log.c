@@ -697,7 +697,7 @@ begin_asked(struct worker *worker, struct log *log)
     struct log_facts *facts = &worker->node->shared.log_facts;
     const struct node_effects *effects = &worker->node->effects;
     enum log_room room = log_room_to_clean(log);
-    uint64_t id = room == LOG_ROOM_NOW ? log_switch_segment(log) : 0;
+    uint64_t id = room == LOG_ROOM_NOW ? log_switch_soon(log) : 0;
 
     if (id == 0 && room != LOG_ROOM_NONE) return; /* the next tick */
     atomic_store(&facts->wants_rewrite, false);

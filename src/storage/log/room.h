@@ -58,6 +58,10 @@ struct snapshot_space log_snapshot_space(const struct log *log);
 void log_set_refuses_save(struct log *log, bool refuses);
 bool log_refuses_save(const struct log *log);
 
+/* Like log_switch_segment(), but if the next segment is late, the switch is
+ * made when it comes. No later segment has a lower number than the result. */
+uint64_t log_switch_soon(struct log *log);
+
 /* The log is about to be closed and deleted, so what is unsynced need not be
  * written. Nobody may append any more. */
 void log_discard(struct log *log);

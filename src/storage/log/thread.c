@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "storage/log/room.h"
 
 #include <errno.h>
 
@@ -817,6 +818,17 @@ log_rewrite_end(struct log *log)
 
 uint64_t
 log_switch_segment(struct log *log)
+{
+    uint64_t id = 0;
+
+    lock_take(&log->lock);
+    if (log_switch(log, 0)) id = log->current->id;
+    lock_drop(&log->lock);
+    return id;
+}
+
+uint64_t
+log_switch_soon(struct log *log)
 {
     uint64_t id;
 

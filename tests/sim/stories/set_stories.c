@@ -423,6 +423,21 @@ a_planned_handover_leaves_no_write_in_doubt(struct world *world)
     EXPECT(world, is_primary(c));
 }
 
+static void
+an_orderly_stop_leaves_no_write_in_doubt(struct world *world)
+{
+    FOR_NODES(world, owner)
+        rset_wait_for_sync(owner->set, true);
+    (void)append_at(a);
+    rset_avoid(a->set, 1U << a->id);
+    rset_stop(a->set);
+    world_tell(a, c);
+    world_tell(c, a);
+    EXPECT(world, is_primary(a) && !rset_may_append(a->set));
+    world_settle(world);
+    EXPECT(world, !is_primary(a));
+}
+
 /* A is on probation, and hands over to whichever wins. C has the later
  * tenure, but is one entry behind, and its request for A's vote is stuck. */
 static void
@@ -773,6 +788,7 @@ static const struct story stories[] = {
     STORY(a_handover_has_no_rival_that_missed_the_news, 3, 2),
     STORY(writes_do_not_pause_for_an_owner_far_behind, 3, 2),
     STORY(a_planned_handover_leaves_no_write_in_doubt, 3, 2),
+    STORY(an_orderly_stop_leaves_no_write_in_doubt, 3, 2),
     STORY(no_election_waits_for_an_avoided_vote, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),

@@ -238,14 +238,14 @@ can_take_over(const struct rset *set, const struct set_owner *owner)
 
 /* A handover before the commit would leave the last writes in doubt, and
  * disconnect the subscribers of their events. An unfit primary may be what
- * delays that commit. */
+ * delays that commit, but one that stops is avoided for that reason alone. */
 static bool
 awaits_commit(const struct rset *set)
 {
     const struct set_status *own = set->own;
 
     return own->role == SET_PRIMARY && own->leader == SET_PRIMARY &&
-           !set->is_avoided && !set->is_stalled &&
+           (!set->is_avoided || own->is_stopping) && !set->is_stalled &&
            own->commit >= set->first_index && own->commit < own->position.index;
 }
 
@@ -256,9 +256,9 @@ successor(const struct rset *set)
 {
     const struct set_owner *preferred = preferred_owner(set);
 
+    if (awaits_commit(set)) return RSET_NO_OWNER;
     if (!set->own->is_stopping)
-        return preferred != NULL && can_take_over(set, preferred) &&
-                       !awaits_commit(set)
+        return preferred != NULL && can_take_over(set, preferred)
                    ? (uint32_t)(preferred - set->owners)
                    : RSET_NO_OWNER;
     for (uint32_t i = 0; i < set->options.owners; i++) {

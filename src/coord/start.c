@@ -27,7 +27,7 @@
 #include "coord/txn/phases.h"
 #include "coord/txn/transaction.h"
 #include "storage/store/moving.h"
-#include "storage/txn/hold_id.h"
+#include "storage/txn/walks.h"
 
 static bool
 walks_all_slots(const struct cmd_spec *spec)
@@ -62,15 +62,19 @@ static struct outcome
 run_after_hold(struct coord *coord, struct routing *routing,
                struct cmd_call *call)
 {
+    struct leases *leases = &coord->env->shared->leases;
+    struct outcome outcome;
+
     if (set_locks_has_stuck_hold(coord))
         return execute_refuse(coord, routing, call, ALL_KEYS_BUSY_ERROR);
     /* Without a bus, nothing else stops its timeout. */
     if (routing->op != NULL) op_extend(coord, routing->op);
-    if (routing->op == NULL ||
-        hold_id_has_all_leases(&coord->env->shared->leases))
+    if (routing->op == NULL || !walks_begin(leases, call->store))
         return route_wait(coord, routing, call, WAIT_FLUSH);
     call->is_in_exec = true;
-    return execute_local(coord, routing, call);
+    outcome = execute_local(coord, routing, call);
+    walks_end(leases);
+    return outcome;
 }
 
 static struct outcome

@@ -1,4 +1,7 @@
 """A flush takes effect at one moment, however many keys it has to free."""
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 KEYS = 60_000
@@ -32,3 +35,42 @@ def test_writes_after_a_visible_flush_stay(start_node, mode, threads):
 def test_a_flush_is_one_moment_in_a_ring(start_ring):
     ring = start_ring(4)
     check_flush(ring[0], ring[3], "ASYNC")
+
+
+RELOAD = "redis.call('FLUSHDB') return redis.call('SADD', 'set', 'ann')"
+
+
+def reload_by_exec(client):
+    client.pipeline().flushdb().sadd("set", "ann").execute()
+
+
+def reload_by_script(client):
+    client.eval(RELOAD, 0)
+
+
+@pytest.mark.parametrize("reload", [reload_by_exec, reload_by_script])
+def test_no_thread_sees_the_middle_of_a_transaction_that_flushes(start_node,
+                                                                 reload):
+    node = start_node("--io-threads", 4)
+    writer, done = node.client(), threading.Event()
+    writer.sadd("set", "ann")
+
+    def watch(command, expected):
+        client = node.client()
+        while not done.is_set():
+            pipeline = client.pipeline(transaction=False)
+            for _ in range(20):
+                pipeline.execute_command(*command)
+            assert pipeline.execute() == [expected] * 20
+
+    with ThreadPoolExecutor(4) as pool:
+        watchers = [pool.submit(watch, *each) for each in [
+            (["DBSIZE"], 1), (["KEYS", "*"], ["set"]), (["RANDOMKEY"], "set"),
+            (["SCAN", 0], (0, ["set"]))]]
+        try:
+            for _ in range(60):
+                reload(writer)
+        finally:
+            done.set()
+        for watcher in watchers:
+            watcher.result()

@@ -12,6 +12,7 @@
 #include "coord/txn/lease_queue.h"
 #include "coord/txn/participant.h"
 #include "redis/command/gates.h"
+#include "storage/txn/walks.h"
 
 static uint32_t
 set_count(const struct cross_hold *hold)
@@ -72,6 +73,8 @@ lease_all_slots(struct cross *cross)
     /* A command that began before the lease may still be running. */
     store_lock_all(coord->store);
     store_unlock_all(coord->store);
+    while (cross_is_running(cross) && walks_exist(lease_table(coord)))
+        cross_sleep(cross, 1);
 }
 
 /* ---- In a ring ---- */

@@ -29,7 +29,7 @@
 #include "storage/persist/journal.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/moving.h"
-#include "storage/txn/hold_id.h"
+#include "storage/txn/walks.h"
 
 /* Return true if the handler has written the replies that it owes since
  * `start`. One too few or too many would shift all later ones. */
@@ -211,6 +211,19 @@ run_beside_disk(struct cmd_call *call)
     store_unlock(call->store, call->key.slot);
 }
 
+static NOINLINE void
+run_walk(struct cmd_call *call)
+{
+    struct leases *leases = &call->env->shared->leases;
+
+    if (walks_begin(leases, call->store)) {
+        run_spec(call);
+        walks_end(leases);
+    } else {
+        cmd_defer(call, CMD_REFUSED);
+    }
+}
+
 static inline void
 run_unlocked(struct cmd_call *call, bool has_key)
 {
@@ -234,8 +247,8 @@ run_unlocked(struct cmd_call *call, bool has_key)
     } else if (spec->key_shape == CMD_KEYS_NONE) {
         cmd_clock_update(call);
         if (UNLIKELY(cmd_is_over_all_keys(spec)) && !call->is_in_exec &&
-            hold_id_has_all_leases(&call->env->shared->leases)) {
-            cmd_defer(call, CMD_REFUSED);
+            call->env->router == NULL) {
+            run_walk(call);
         } else {
             run_spec(call);
         }

@@ -39,6 +39,7 @@ struct leases {
     struct slot_queue *queues; /* owned; by slot, NULL until needed */
     _Alignas(64) struct lock lock;
     _Atomic uint64_t tickets;
+    _Atomic uint32_t walks;         /* see walks.h */
     _Atomic uint64_t ready_workers; /* bitmap: a waiter has become ready */
 };
 

@@ -21,6 +21,7 @@
 #include "redis/command/txn/large_copy.h"
 #include "redis/command/txn/multi_inside.h"
 #include "storage/persist/journal.h"
+#include "storage/txn/walks.h"
 
 enum { QUEUE_ROOM_FIRST = 8, WATCH_ROOM_FIRST = 4 };
 
@@ -313,6 +314,13 @@ meets_lease(const struct cmd_call *call)
 }
 
 static bool
+meets_walk(const struct cmd_call *call, const struct multi_state *multi)
+{
+    return (multi->flags & CMD_WHOLE) && (multi->flags & CMD_WRITE) &&
+           walks_exist(&call->env->shared->leases);
+}
+
+static bool
 watched_are_unchanged(struct cmd_call *call)
 {
     const struct client *client = call->client;
@@ -394,7 +402,8 @@ lock_transaction(struct cmd_call *call, const struct multi_state *multi)
     lock_all_needed(call, multi);
     if ((call->client->watched_count > 0 ||
          (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
-        (meets_lease(call) || has_large_copy(call, multi))) {
+        (meets_lease(call) || meets_walk(call, multi) ||
+         has_large_copy(call, multi))) {
         cmd_defer(call, CMD_REFUSED);
         unlock_all_needed(call, multi);
         return false;

@@ -62,6 +62,7 @@ enum {
 
     /* Pub/Sub feeds. */
     FEED_HEARTBEAT_MS = 400, /* so that an idle feed is not taken for silent */
+    FEED_TRUST_MS = 1000,    /* then it may lack a subscription */
     FEED_SILENCE_MS = 2000,  /* without data, or without an ACK */
     FEED_LEASE_MS = 30 * 1000, /* then a silent feed ends */
 
@@ -115,6 +116,9 @@ _Static_assert(HANDOFF_SILENT_MS <= HANDOFF_ANSWER_MS,
 _Static_assert(
     2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS && FEED_SILENCE_MS < FEED_LEASE_MS,
     "a feed survives a lost heartbeat, and is silent before it ends");
+_Static_assert(2 * FEED_HEARTBEAT_MS < FEED_TRUST_MS &&
+                   FEED_TRUST_MS + 2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS,
+               "a sender doubts a feed before SUBSCRIBE stops waiting for it");
 _Static_assert(CHECKPOINT_MUTE_MS < DEFAULT_SLOPPY_AFTER_MS,
                "the other owners replace a stuck disk before a set forks");
 _Static_assert(CEILING_AHEAD_MS < READINESS_RECONNECT_MS,

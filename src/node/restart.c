@@ -11,6 +11,7 @@
  * it promises or acknowledges anything.
  */
 #include "node/inside.h"
+#include "node/messages/debts_file.h"
 
 #include "base/timing.h"
 #include "bus/wire.h"
@@ -48,6 +49,7 @@ node_stopped(struct node *node)
     if (top_ms < ring_time_stamp_ms(node->workers) - ABOVE_MS)
         top_ms = ring_time_stamp_ms(node->workers) - ABOVE_MS;
     ring_time_save_lead(node);
+    debts_file_close(node->shared.hub, effects);
     wire_put_u64(&out, stamp_next(STAMP_NEVER, top_ms + ABOVE_MS, 0).bits);
     is_saved = effects->save(effects->self, NODE_FILE_CEILING, buf_bytes(&out));
     if (is_saved && !sets_have_log(ring->sets)) {

@@ -17,6 +17,7 @@
 #include "cluster/replication/host/sets.h"
 #include "cluster/replication/host/summary.h"
 #include "node/evict.h"
+#include "node/messages/debts_file.h"
 #include "node/overfull.h"
 #include "node/services/autoscale/scaler.h"
 #include "node/services/settings/agreed.h"
@@ -96,6 +97,7 @@ node_save(struct node *node, int64_t wall_ms)
     noted = store_noted(node->shared.store);
     wall_ms = stamp_time_ms(node->shared.store, wall_ms);
     if (is_save_due(ring, noted, wall_ms)) save_ceiling(ring, noted, wall_ms);
+    debts_file_save(node->shared.hub, &node->effects);
     lock_drop(&ring->ceiling_lock);
 }
 
@@ -114,6 +116,8 @@ upkeep_ceiling(struct worker *worker)
     struct ring *ring = worker->node->ring;
     struct stamp noted = store_noted(worker->node->shared.store);
 
+    if (UNLIKELY(atomic_load(&worker->node->shared.hub_signals.must_save)))
+        save_soon(worker->node);
     if (noted.bits <= atomic_load(&ring->ceiling_mark)) return;
     if (noted.bits >= atomic_load(&ring->ceiling)) {
         node_save(worker->node, worker->env->wall_ms);

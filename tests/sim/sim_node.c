@@ -389,6 +389,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     out->repair_ms = ring->repair_ms;
     out->now_ms = sim->now_ms;
     out->stopped = buf_bytes(&node->files[NODE_FILE_STOPPED]);
+    out->debts = buf_bytes(&node->files[NODE_FILE_DEBTS]);
     if (node->files[NODE_FILE_LEAD].used > 0)
         out->lead_ms = bytes_little(node->files[NODE_FILE_LEAD].data, 8);
     if (node->files[NODE_FILE_CEILING].used == sizeof(out->ceiling.bits)) {

@@ -117,6 +117,24 @@ def test_a_subscriber_is_disconnected_after_a_loss(start_ring):
 
 
 @pytest.mark.full
+def test_a_restarted_publisher_reports_what_it_owed(start_ring):
+    ring = start_ring(3)
+    home, far = followers(ring)
+    listener, debts = subscribe(far, "c"), home.dir / "kula.debts"
+    home.call("PUBLISH", "c", "heard")
+    assert receive(listener)["data"] == "heard"
+    wait_for(lambda: not any(debts.read_bytes()))
+    far.pause()
+    home.call("PUBLISH", "c", "owed")
+    assert any(debts.read_bytes())
+    home.kill()
+    far.resume()
+    home.start()
+    wait_for(lambda: total([far], "pubsub_loss_disconnections") == 1)
+    wait_for(lambda: not any(debts.read_bytes()))
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("old_count", [1, 2])
 def test_a_mixed_ring_keeps_the_order_in_a_short_freeze(make_ring, old_count):
     ring = make_ring(3, "--node-timeout-ms", 60000)

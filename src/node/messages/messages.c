@@ -63,9 +63,11 @@ messages_start(struct node *node, const struct node_config *config)
 
     node->shared.hub = hub;
     read_events(node);
-    if (config->ring != NULL)
+    if (config->ring != NULL) {
+        hub_load_debts(hub, config->ring->debts);
         hub_set_ring(hub, &(struct hub_ring){.is_joining = true},
                      (struct hub_time){0});
+    }
     for (i = 0; i < node->worker_count; i++) {
         struct worker *worker = &node->workers[i];
 

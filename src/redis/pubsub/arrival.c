@@ -30,12 +30,6 @@ marks_of(const struct hub_peer *peer, size_t *count)
     return (struct mark *)(void *)peer->marks.data;
 }
 
-static uint64_t
-bit_of(const struct hub_peer *peer)
-{
-    return UINT64_C(1) << peer->node % 64;
-}
-
 static void
 add_mark(struct hub_peer *peer, uint64_t serial)
 {
@@ -54,10 +48,14 @@ void
 arrival_mark(struct hub *hub, struct hub_peer *peer,
              struct hub_receipt *receipt)
 {
-    if (peer->is_far || !feed_is_open(&peer->feed)) return;
+    if (peer->is_far || !feed_is_open(&peer->feed)) {
+        debts_incur(hub, peer, receipt);
+        return;
+    }
     add_mark(peer, hub->item_serial);
     receipt->serial = hub->item_serial;
-    receipt->peers |= bit_of(peer);
+    receipt->peers |= hub_peer_bit(peer);
+    peer->message_end = hub_peer_end(peer);
 }
 
 /* No receipt that exists has so high a serial. */
@@ -71,14 +69,6 @@ bool
 arrival_needs_probe(const struct hub_peer *peer)
 {
     return peer->is_lagging && !peer->is_far && peer->marks.used == 0;
-}
-
-void
-arrival_wake(struct hub *hub)
-{
-    if (hub->awaiting != 0) hub->progress++;
-    for (; hub->awaiting != 0; hub->awaiting &= hub->awaiting - 1)
-        hub_route_wake(hub, (uint32_t)__builtin_ctzll(hub->awaiting));
 }
 
 void
@@ -103,7 +93,7 @@ void
 arrival_reset(struct hub *hub, struct hub_peer *peer)
 {
     buf_deinit(&peer->marks);
-    peer->lane_end = 0;
+    peer->lane_end = peer->message_end = 0;
     peer->is_behind = peer->is_lagging = peer->is_overdue = false;
     arrival_wake(hub);
 }
@@ -165,8 +155,8 @@ lacks(const struct hub_peer *peer, const struct hub_receipt *receipt)
     size_t count;
     const struct mark *marks = marks_of(peer, &count);
 
-    return (receipt->peers & bit_of(peer)) && count > 0 && !peer->is_closing &&
-           marks->serial <= receipt->serial;
+    return count > 0 && !peer->is_closing && marks->serial <= receipt->serial &&
+           peer->message_end > peer->feed.acked;
 }
 
 static bool
@@ -187,11 +177,18 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
     if (receipt->peers == 0) return true;
     lock_take(&hub->lock);
     CHAIN_FOR(link, &hub->peers) {
-        const struct hub_peer *peer = PEER_OF(link);
+        struct hub_peer *peer = PEER_OF(link);
 
-        if (!lacks(peer, receipt)) continue;
-        missing |= bit_of(peer);
-        must_wait |= is_awaited(peer, wait);
+        if (!(receipt->peers & hub_peer_bit(peer))) continue;
+        if (lacks(peer, receipt)) {
+            missing |= hub_peer_bit(peer);
+            must_wait |= is_awaited(peer, wait);
+            if (!is_awaited(peer, wait)) debts_incur(hub, peer, NULL);
+        }
+        if (debts_hold_replies(peer)) {
+            missing |= hub_peer_bit(peer);
+            must_wait = true;
+        }
     }
     receipt->peers = missing;
     if (must_wait) hub->awaiting |= UINT64_C(1) << worker;

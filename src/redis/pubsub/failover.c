@@ -2,9 +2,9 @@
  * Disconnect the subscribers that a failed node may owe a message.
  *
  * A sender that lives reports its own losses, by topic (loss.c). A dead one
- * cannot, so each hub judges from what it knew of that node. A node that is
- * only silent is not judged, because it still has its messages. README has the
- * rules.
+ * cannot before its next run (debts.c), so each hub judges from what it knew of
+ * that node. A node that is only silent is not judged, because it still has its
+ * messages. README has the rules.
  */
 #include "redis/pubsub/hub_state.h"
 
@@ -70,6 +70,13 @@ may_owe_events(const struct hub_peer *peer)
            was_sending(run, run->event_ms);
 }
 
+/* Its first events as a primary may have come before its debt was saved. */
+static bool
+may_have_led_unseen(const struct hub *hub, const struct hub_peer *peer)
+{
+    return !peer->run.is_stopping && hub->leaderless_ms >= peer->run.heard_ms;
+}
+
 void
 failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 {
@@ -77,9 +84,12 @@ failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     peer->run.is_buried = true;
     if (may_owe_messages(peer)) {
         loss_close(hub, GAP_ANY_TOPIC, 0, served_ticket(hub, peer));
-    } else if (may_owe_events(peer)) {
+    } else if (may_owe_events(peer) || may_have_led_unseen(hub, peer)) {
         loss_close(hub, GAP_ANY_EVENT, 0, served_ticket(hub, peer));
     }
+    if (peer->run.overdue_ticket > peer->run.known_ticket)
+        loss_close(hub, GAP_ANY_TOPIC, peer->run.known_ticket + 1,
+                   peer->run.overdue_ticket);
     if (peer->run.is_stopping || !has_led_since(peer, now_ms - RESEND_MS))
         return;
     hub->failover.ticket = led_ticket(hub, peer);
@@ -95,7 +105,13 @@ failover_note_reach(struct hub *hub, struct hub_peer *peer,
     if (member == NULL || member->is_gone) {
         /* One that leaves in good order is still running. */
         run->has_left |= peer->reach == HUB_REACHABLE;
-        if (peer->is_member && !run->has_left) failover_bury(hub, peer, now_ms);
+        if (!peer->is_member || run->has_left) return;
+        run->has_left = true;
+        failover_bury(hub, peer, now_ms);
+        /* No next run will report its debts. */
+        if (!run->is_stopping)
+            loss_close(hub, GAP_ANY_TOPIC, 0,
+                       atomic_load(&hub->signals->confirmed));
     } else if (member->reach == HUB_REACHABLE) {
         if (peer->reach != HUB_REACHABLE && run->leads)
             run->returned_ms = now_ms;
@@ -231,6 +247,8 @@ hub_set_primaries(struct hub *hub, const bool leads[], bool are_elected,
     lock_take(&hub->lock);
     late_note_writes(hub, now_ms);
     hub->leads = leads[hub->self];
+    if (!are_elected || hub->leaderless_ms == INT64_MAX)
+        hub->leaderless_ms = are_elected ? now_ms : INT64_MAX;
     CHAIN_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 

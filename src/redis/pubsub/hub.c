@@ -348,10 +348,12 @@ bool
 hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
 {
     struct chain *link;
+    struct hub_receipt unsaved = {0};
     bool is_unknown, has_topic;
 
     lock_take(&hub->lock);
-    is_unknown = hub->is_joining;
+    debts_incur_unknown(hub, &unsaved);
+    is_unknown = hub->is_joining || unsaved.peers != 0;
     CHAIN_FOR(link, &hub->peers)
         is_unknown |= PEER_OF(link)->reach != HUB_SILENT &&
                       PEER_OF(link)->seen_ticket == 0;
@@ -445,6 +447,8 @@ hub_send(struct hub *hub, struct bytes items, struct hub_route route)
     while (item_read(&items, &item) == ITEM_READ) {
         if (UNLIKELY(hub->waking.is_on) && waking_holds(hub, &item, &route)) {
             sent.is_congested = true; /* so that its successors wait too */
+            if (item.type == ITEM_MESSAGE)
+                debts_incur_unknown(hub, &sent.receipt);
         } else {
             hub_route_item(hub, &item, &route, &sent);
         }

@@ -119,8 +119,9 @@ enum hub_wait {
     HUB_WAIT_HEALTHY, /* for the reachable ones that do not lag by 400 ms */
 };
 
-/* Strike off the nodes that have the messages, or whose feed has ended. After
- * false, the worker becomes due when it should ask again. */
+/* Strike off the nodes that have the messages, or whose feed has ended. A node
+ * that is not waited for needs a saved debt instead. After false, the worker
+ * becomes due when it should ask again. */
 bool hub_has_arrived(struct hub *hub, uint32_t worker,
                      struct hub_receipt *receipt, enum hub_wait wait);
 
@@ -214,6 +215,16 @@ void hub_close(struct hub *hub);
 /* That node is about to exit. Until its next ACK or feed, nobody counts its
  * subscribers or waits for it. What it still sends is delivered. */
 void hub_note_closing(struct hub *hub, uint32_t node);
+
+/* Take over the debts that the last run has saved (debts.c). Call it first. An
+ * empty file has none, and a damaged one has all. */
+void hub_load_debts(struct hub *hub, struct bytes file);
+/* While signals.must_save is set, these two are due, around a durable write of
+ * `file`. The first returns false if there is nothing to do. */
+bool hub_begin_saving_debts(struct hub *hub, uint8_t file[HUB_DEBTS_BYTES]);
+void hub_end_saving_debts(struct hub *hub);
+/* At a stop: drop the debts that have been paid, however recently. */
+void hub_settle_debts(struct hub *hub);
 
 /* Set the memory that the feeds to absent nodes may take together, and end the
  * largest until the others fit. They may always hold 4 MiB of messages. */

@@ -20,6 +20,15 @@ is_awaited(const struct hub_peer *peer)
     return hub_peer_is_present(peer) && !peer->is_late && !peer->is_overdue;
 }
 
+/* An unreachable peer may not have noticed yet, and so publish without a debt.
+ */
+static bool
+may_trust_this_node(const struct hub_peer *peer)
+{
+    return feed_is_open(&peer->feed) && !hub_peer_is_silent(peer) &&
+           peer->is_member && !peer->run.is_stopping && !peer->run.is_old;
+}
+
 static void
 update_signals(struct hub *hub)
 {
@@ -32,19 +41,26 @@ update_signals(struct hub *hub)
     CHAIN_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
 
+        if (is_awaited(peer) ||
+            (may_trust_this_node(peer) && !peer->is_overdue))
+            confirmed = min_u64(confirmed, peer->acked_ticket);
         if (!is_awaited(peer)) continue;
-        confirmed = min_u64(confirmed, peer->acked_ticket);
         is_synced &= peer->seen_ticket > 0;
         lacks_subscribers |= peer->seen_ticket == 0 &&
                              !chain_is_empty(&peer->interests.interests);
     }
     hub->lacks_subscribers = lacks_subscribers;
+    debts_update_trust(hub);
     waking_review(hub, is_synced);
     is_synced &= !hub->waking.is_on;
     if (atomic_load(&hub->signals->is_synced) != is_synced)
         atomic_store(&hub->signals->is_synced, is_synced);
     if (confirmed <= before) return;
     atomic_store(&hub->signals->confirmed, confirmed);
+    CHAIN_FOR(link, &hub->peers) {
+        if (PEER_OF(link)->is_overdue && may_trust_this_node(PEER_OF(link)))
+            PEER_OF(link)->run.overdue_ticket = confirmed;
+    }
     for (i = 0; i < hub->worker_count; i++) {
         if (hub->workers[i].ticket > before) hub_route_wake(hub, i);
     }
@@ -104,6 +120,10 @@ static void
 forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
 {
     if (was_open) loss_note_end(hub, peer, acked);
+    /* Publishers stop waiting, and only this run knows what to report. */
+    if (peer->message_end > acked && !peer->is_closing)
+        debts_incur(hub, peer, NULL);
+    peer->debt.end = HUB_DISCARDED;
     if (!peer->is_member) loss_drop_stale(hub, peer);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = peer->is_closing = false;
@@ -127,6 +147,18 @@ give_up(struct hub *hub, struct hub_peer *peer, struct hub_time time)
 }
 
 static void
+report_former_run(struct hub *hub, struct hub_peer *peer)
+{
+    enum gap_scope scope =
+        peer->debt.inherited == DEBT_EVENTS ? GAP_ANY_EVENT : GAP_ANY_TOPIC;
+
+    hub_route_to_peer(hub, peer,
+                      &(struct item){.type = ITEM_GAP,
+                                     .tag = (uint8_t)scope,
+                                     .number = GAP_FORMER_RUN});
+}
+
+static void
 write_snapshot(struct hub *hub, struct hub_peer *peer)
 {
     struct chain *link;
@@ -140,6 +172,7 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
                           &(struct item){.type = ITEM_SETTING,
                                          .data = buf_bytes(&hub->setting)});
     }
+    if (peer->debt.inherited != DEBT_NONE) report_former_run(hub, peer);
     for (kind = 0; kind < TOPIC_KEY; kind++) {
         CHAIN_FOR(link, &hub->topics.kinds[kind]) {
             struct item item = {.type = ITEM_INTEREST,
@@ -297,6 +330,8 @@ take_gap(struct hub *hub, const struct hub_peer *peer, const struct item *gap,
                           ? failover_ticket(hub, peer, now_ms)
                           : atomic_load(&hub->signals->confirmed);
 
+    if (gap->number == GAP_FORMER_RUN && peer != NULL)
+        ticket = peer->opened_ticket;
     if (gap->number == GAP_LATE && peer != NULL) {
         loss_close_topic(hub, loss_topic_of(hub, gap), 0,
                          late_ticket(hub, peer));
@@ -590,6 +625,7 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
         next_ms = min_u64(next_ms, (uint64_t)ship_to(hub, peer, wire, now_ms));
         next_ms = min_u64(next_ms, (uint64_t)arrival_ship(hub, peer, now_ms));
     }
+    next_ms = min_u64(next_ms, (uint64_t)debts_review(hub, time.now_ms));
     hub->ship_ms = (int64_t)next_ms;
     update_signals(hub);
     atomic_store(&hub->signals->must_ship, false);

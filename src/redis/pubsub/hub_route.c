@@ -20,6 +20,7 @@ hub_add_peer(struct hub *hub, uint32_t node, struct hub_time time)
     peer = hub->by_node[node] = mem_must_zero(sizeof(*peer));
     peer->node = node;
     peer->is_new = true;
+    peer->debt = debts_inherit(hub, node);
     holder_init(&peer->interests, true);
     chain_append(&hub->peers, &peer->in_hub);
     feed_restart(&peer->feed, time.now_ms, time.wall_us);
@@ -241,6 +242,8 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
     hub->item_serial++;
     if (!delivery->route->is_local) late_note_message(hub, item->name);
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
+    if (delivery->is_awaited && !delivery->route->is_local)
+        debts_incur_unknown(hub, &delivery->sent->receipt);
     if (kind == TOPIC_SHARD) return;
     CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
         if (glob_match(TOPIC_OF(link)->name, item->name, false))

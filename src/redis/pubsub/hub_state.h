@@ -37,13 +37,24 @@ struct peer_run {
     int64_t reset_ms, stopping_ms;
     uint64_t replaced_ticket; /* hub.ticket at led_ms */
     uint64_t reset_ticket;    /* hub.ticket when its healthy link broke, or 0 */
-    uint64_t known_ticket; /* the last that it has acknowledged on any feed */
-    uint64_t echo;         /* see late.c */
-    uint8_t flags;         /* of its last data packet */
+    uint64_t known_ticket;   /* the last that it has acknowledged on any feed */
+    uint64_t overdue_ticket; /* the last confirmed without it on a live feed */
+    uint64_t echo;           /* see late.c */
+    uint8_t flags;           /* of its last data packet */
     bool is_old, leads, has_left;
     bool has_lane;    /* it has sent a lane's message */
     bool is_stopping; /* as is_closing, but also after the feed's end */
     bool is_buried;   /* see failover_bury() */
+};
+
+enum debt_kind { DEBT_NONE, DEBT_EVENTS, DEBT_MESSAGES /* and events */ };
+
+/* What the peer may lack if this node dies; see debts.c. */
+struct peer_debt {
+    enum debt_kind owed, saving, saved;
+    enum debt_kind inherited; /* from the last run, and not yet reported */
+    uint64_t end; /* the feed's offset that pays it, or HUB_DISCARDED */
+    int64_t incurred_ms;
 };
 
 enum { LATE_BUCKETS = 1024, LATE_HEAD_BYTES = 4 };
@@ -80,9 +91,11 @@ struct hub_peer {
     bool is_behind, is_lagging, is_overdue;
     int64_t excused_ms; /* a delay before this time does not count */
     struct buf marks;
+    uint64_t message_end; /* the feed's offset behind the last marked message */
     uint64_t gap_end;     /* like a mark, for the last GAP_ANY_TOPIC */
     uint64_t late_ticket; /* the last that was confirmed without it */
     struct peer_run run;
+    struct peer_debt debt;
 };
 
 struct hub {
@@ -133,6 +146,12 @@ struct hub {
     /* By gap_scope: no subscription up to this ticket is left. */
     uint64_t closed_tickets[2];
     bool leads; /* this node is a primary */
+    /* When a set last had no known primary; INT64_MAX: now; 0: never. */
+    int64_t leaderless_ms;
+    struct {
+        int64_t trusted_until_ms; /* all members' subscriptions are known */
+        uint8_t former[HUB_DEBTS_BYTES];
+    } debts;
     struct late_table late;
     uint32_t worker_count;
     struct hub_worker workers[64];
@@ -153,6 +172,13 @@ static inline bool
 hub_peer_is_silent(const struct hub_peer *peer)
 {
     return peer->flush_ms != 0;
+}
+
+/* Return its bit in hub_receipt.peers. */
+static inline uint64_t
+hub_peer_bit(const struct hub_peer *peer)
+{
+    return UINT64_C(1) << peer->node % 64;
 }
 
 /* Return the feed's offset behind the last item that was routed to the peer,
@@ -220,9 +246,29 @@ void arrival_confirm(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 void arrival_reset(struct hub *hub, struct hub_peer *peer);
 /* Judge the peer's delay, and return when to do that again. */
 int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
-void arrival_wake(struct hub *hub);
 /* Return true if a peer that is present lacks a message of a lane. */
 bool arrival_is_expected(const struct hub *hub);
+
+/* The peer may lack a message that is about to be acknowledged. Unless it is
+ * NULL, the receipt then waits for the file. */
+void debts_incur(struct hub *hub, struct hub_peer *peer,
+                 struct hub_receipt *receipt);
+/* The same for all peers that may have subscribers unknown to this node. */
+void debts_incur_unknown(struct hub *hub, struct hub_receipt *receipt);
+/* Call it after the members or their feeds have changed. */
+void debts_update_trust(struct hub *hub);
+/* Incur the debts of events, and settle others. Return when it is due again. */
+int64_t debts_review(struct hub *hub, int64_t now_ms);
+struct peer_debt debts_inherit(const struct hub *hub, uint32_t node);
+
+/* Return true while messages are neither at the peer nor saved as a debt. */
+static inline bool
+debts_hold_replies(const struct hub_peer *peer)
+{
+    return peer->debt.owed == DEBT_MESSAGES &&
+           peer->debt.saved != DEBT_MESSAGES &&
+           peer->feed.acked < peer->debt.end;
+}
 
 /* End feeds until the budget allows so many more bytes in the feed to `to`,
  * which may be among them. */
@@ -301,6 +347,15 @@ hub_route_wake(struct hub *hub, uint32_t worker)
     if (atomic_load(&hub->signals->due) >> worker & 1) return;
     hub_set_bit(&hub->signals->due, worker);
     hub_set_bit(&hub->signals->unroused, worker);
+}
+
+/* Let the workers whose publishers wait ask again. */
+static inline void
+arrival_wake(struct hub *hub)
+{
+    if (hub->awaiting != 0) hub->progress++;
+    for (; hub->awaiting != 0; hub->awaiting &= hub->awaiting - 1)
+        hub_route_wake(hub, (uint32_t)__builtin_ctzll(hub->awaiting));
 }
 
 static inline void

@@ -14,6 +14,8 @@ struct hub;
  * in the ring tracks keys. */
 enum { HUB_TRACKING = 1 << 30 };
 
+enum { HUB_DEBTS_BYTES = 512 }; /* the file of debts.c: one sector */
+
 /* What the hub publishes for reading without its lock. */
 struct hub_signals {
     /* The enabled event classes, if the ring has a subscriber, and
@@ -21,6 +23,7 @@ struct hub_signals {
     _Atomic uint32_t listening;
     _Atomic bool is_synced;   /* all reachable nodes' subscriptions are known */
     _Atomic bool must_ship;   /* worker 0 is to call hub_ship() */
+    _Atomic bool must_save;   /* see hub_begin_saving_debts() */
     _Atomic int64_t awake_ms; /* see hub_note_time() */
     _Atomic uint64_t confirmed; /* see hub_ticket() */
     _Atomic uint64_t due;       /* a bit per worker: call hub_take() */

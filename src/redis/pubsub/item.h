@@ -52,6 +52,7 @@ enum gap_cause {
      * message, or reports it as dropped. */
     GAP_INHERITED = 1,
     GAP_LATE = 2, /* name: a topic that the sender has learned of too late */
+    GAP_FORMER_RUN = 3, /* the sender's last run has ended with a debt */
 };
 
 enum gap_scope { GAP_ANY_EVENT = 64, GAP_ANY_TOPIC = 65 };

@@ -41,6 +41,7 @@ static const char *const file_names[] = {
     [NODE_FILE_STOPPED] = "kula.stopped",
     [NODE_FILE_CATALOG] = LOG_DISK_CATALOG,
     [NODE_FILE_LEAD] = "kula.lead",
+    [NODE_FILE_DEBTS] = "kula.debts",
 };
 
 const char *
@@ -246,6 +247,25 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 
 /* ---- the last life ---- */
 
+/* It is created early, so that a full disk can still overwrite it. */
+static void
+load_debts(struct ring_setup *setup)
+{
+    static const char none[HUB_DEBTS_BYTES];
+    char why[SMALL_FILE_WHY];
+    int err = small_file_load(setup->dir_fd, file_names[NODE_FILE_DEBTS],
+                              HUB_DEBTS_BYTES, &setup->debts, why);
+
+    if (err == ERR_UNKNOWN) {
+        (void)ring_setup_save(setup, NODE_FILE_DEBTS,
+                              bytes_of(none, sizeof(none)));
+    } else if (err == ERR_OK && setup->debts.used > 0) {
+        setup->ring.debts = buf_bytes(&setup->debts);
+    } else {
+        setup->ring.debts = BYTES_LIT("damaged");
+    }
+}
+
 static int
 load_saved(struct ring_setup *setup)
 {
@@ -271,6 +291,7 @@ load_saved(struct ring_setup *setup)
         lead.used == sizeof(uint64_t))
         setup->ring.lead_ms = bytes_little(lead.data, sizeof(uint64_t));
     buf_deinit(&lead);
+    load_debts(setup);
     err = small_file_load(setup->dir_fd, file_names[NODE_FILE_CEILING],
                           CEILING_BYTES, &ceiling, why);
     if (err == ERR_OK && ceiling.used != CEILING_BYTES) {
@@ -352,9 +373,11 @@ ring_setup_save(struct ring_setup *setup, enum node_file file,
     lock_take(&setup->save_locks[file]);
     err = small_file_save(setup->dir_fd, file_names[file], bytes, why);
     /* a full disk must not make a promise forgotten: a lock could be granted
-     * twice, or an outdated log be trusted */
-    if (err != ERR_OK && bytes.size == sizeof(struct stamp) &&
-        (file == NODE_FILE_CEILING || file == NODE_FILE_STOPPED))
+     * twice, an outdated log be trusted, or a lost message go unreported */
+    if (err != ERR_OK &&
+        (file == NODE_FILE_DEBTS ||
+         (bytes.size == sizeof(struct stamp) &&
+          (file == NODE_FILE_CEILING || file == NODE_FILE_STOPPED))))
         err = small_file_overwrite(setup->dir_fd, file_names[file], bytes,
                                    ignored);
     if (err != ERR_OK && !setup->cannot_save[file]) {
@@ -492,6 +515,7 @@ ring_setup_deinit(struct ring_setup *setup)
 {
     buf_deinit(&setup->saved);
     buf_deinit(&setup->stopped);
+    buf_deinit(&setup->debts);
     buf_deinit(&setup->catalog);
     if (setup->dir_fd >= 0) (void)close(setup->dir_fd);
     setup->dir_fd = -1;

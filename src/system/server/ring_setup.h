@@ -24,7 +24,7 @@ struct ring_setup {
     struct node_ring ring;
     struct secrets secrets;
     bool has_bus; /* false: no port for it; this node stays alone */
-    struct buf saved, stopped, catalog;
+    struct buf saved, stopped, debts, catalog;
     int dir_fd;        /* of the data directory at the start */
     bool is_transient; /* its node id ends with the process */
     /* by file: */

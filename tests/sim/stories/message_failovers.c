@@ -6,6 +6,8 @@
 
 #include "redis/pubsub/feed.h"
 
+#include <stdio.h>
+
 #define TRANSACTION "MULTI\nINCR n\nPUBLISH done x\nEXEC"
 #define SCRIPT                                                                 \
     "EVAL \"redis.call('INCR', 'n') redis.call('PUBLISH', 'done', 'x')\" 1 n"
@@ -184,6 +186,106 @@ CASE(failovers, a_publisher_that_dies_in_a_partition_closes_every_channel)
     sim_heal(s.sim);
     sim_start(s.sim, s.home);
     scene_end(&s, (1 << LISTENERS) - 1);
+}
+
+/* The subscribers' node sees a healthy link break, as in an ordinary crash. */
+static void
+kill_behind_partition(struct scene *s, uint32_t node)
+{
+    sim_reset_between(s->sim, node, s->far);
+    sim_crash(s->sim, node, false);
+    sim_heal(s->sim);
+    (void)sim_run_for(s->sim, 5000);
+}
+
+CASE(failovers, so_does_one_that_is_killed_before_the_partition_is_noticed)
+{
+    static const char *const LINES[] = {"PUBLISH done x",
+                                        "MULTI\nPUBLISH done x\nEXEC"};
+
+    for (size_t i = 0; i < ARRAY_LEN(LINES); i++) {
+        struct scene s = scene_new();
+
+        sim_cut(s.sim, s.home, s.far, true);
+        peer_send(s.sender, "%s\nPING", LINES[i]);
+        while (strcmp(peer_next(s.sender, RECOVERY_MS), "PONG") != 0)
+            cr_assert(*s.sender->text != '\0');
+        kill_behind_partition(&s, s.home);
+        sim_start(s.sim, s.home);
+        scene_end(&s, (1 << LISTENERS) - 1);
+    }
+}
+
+/* The partition also outlasts the run that has inherited the debt. */
+CASE(failovers, so_does_one_that_had_never_published)
+{
+    for (int restarts = 1; restarts <= 2; restarts++) {
+        struct scene s = scene_new();
+
+        isolate(&s, s.far);
+        (void)sim_run_for(s.sim, 3000);
+        SAYS(s.sim, s.primary, "PUBLISH done x", ":0\r\n");
+        for (int i = 0; i < restarts; i++) {
+            sim_crash(s.sim, s.primary, true);
+            sim_start(s.sim, s.primary);
+            (void)sim_run_for(s.sim, 8000);
+        }
+        sim_heal(s.sim);
+        scene_end(&s, (1 << LISTENERS) - 1);
+    }
+}
+
+CASE(failovers, so_does_one_that_never_returns_when_it_is_removed)
+{
+    struct scene s = scene_in(five_nodes(&SLOPPY, 1), NODES);
+    char line[64];
+
+    sim_cut(s.sim, s.home, s.far, true);
+    ASKS(s.sender, "PUBLISH done x", "1");
+    kill_behind_partition(&s, s.home);
+    (void)sim_run_for(s.sim, 15000);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY REMOVE node%u:6379",
+                   s.home);
+    cr_assert(*sim_call(s.sim, s.far, line) != '-');
+    scene_end(&s, (1 << LISTENERS) - 1);
+}
+
+/* The sender has not noticed the partition, and knows no subscriber. */
+CASE(failovers, no_subscription_is_confirmed_before_a_sender_can_doubt)
+{
+    struct scene s = scene_new();
+    struct peer *late;
+
+    sim_cut(s.sim, s.far, s.home, true);
+    sim_reset_between(s.sim, s.home, s.far);
+    late = subscribe(&s, "SUBSCRIBE", "news");
+    ASKS(s.sender, "PUBLISH news x", "0");
+    kill_behind_partition(&s, s.home);
+    sim_start(s.sim, s.home);
+    (void)sim_run_for(s.sim, RECOVERY_MS);
+    cr_expect(sim_is_closed(late->conn));
+    peer_close(late);
+    scene_end(&s, (1 << LISTENERS) - 1);
+}
+
+CASE(failovers, a_publisher_that_has_caught_up_dies_without_a_debt)
+{
+    struct scene s = scene_new();
+    struct peer *late;
+
+    sim_cut(s.sim, s.home, s.far, true);
+    ASKS(s.sender, "PUBLISH done x", "1");
+    sim_heal(s.sim);
+    HEARS(s.listeners[DONE], "message done x");
+    (void)sim_run_for(s.sim, 8000);
+    ASKS(s.sender, "PUBLISH done y", "1");
+    sim_crash(s.sim, s.home, false);
+    late = subscribe(&s, "SUBSCRIBE", "done");
+    sim_start(s.sim, s.home);
+    (void)sim_run_for(s.sim, RECOVERY_MS);
+    cr_expect(!sim_is_closed(late->conn));
+    peer_close(late);
+    scene_end(&s, 0);
 }
 
 /* In a divided ring, the client's node sends a transaction's message. */

@@ -134,7 +134,8 @@ CASE(messages, a_lagging_node_is_awaited_once_and_again_when_it_has_caught_up)
         sim_slow(s.sim, s.primary, s.far, ms);
         (void)sim_run_for(s.sim, 600);
     }
-    cr_expect(lt(i64, longest_ms(&s, 1), 500));
+    /* It waits 400 ms, and then until its debt is saved or it has arrived. */
+    cr_expect(lt(i64, longest_ms(&s, 1), 700));
     cr_expect(lt(i64, longest_ms(&s, 10), 50));
     for (int i = 0; i < 22; i++)
         cr_assert(*peer_next(s.listener, 2000) == 'm', "%d", i);

@@ -22,6 +22,7 @@ enum node_file {
     NODE_FILE_STOPPED, /* the record of a clean stop: restart.c */
     NODE_FILE_CATALOG, /* member/catalog.h */
     NODE_FILE_LEAD,    /* 8 bytes: how far stamps may be ahead, in ms */
+    NODE_FILE_DEBTS,   /* who may lack a message: redis/pubsub/debts.c */
     NODE_FILES
 };
 
@@ -118,6 +119,7 @@ struct node_ring {
     struct stamp ceiling; /* NODE_FILE_CEILING of the last run */
     uint64_t lead_ms;     /* NODE_FILE_LEAD; 0 without one */
     struct bytes stopped; /* NODE_FILE_STOPPED; may be empty */
+    struct bytes debts;   /* NODE_FILE_DEBTS; likewise */
     int64_t now_ms;       /* monotonic, when node_new is called */
     int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
     bool joins_copies;    /* see sets_config */

@@ -7,6 +7,7 @@
  * never commit, so their events are never sent.
  *
  * Expired hash fields change no key, so an entry is appended for their events.
+ * It says up to which time they are announced. A successor goes on from there.
  *
  * Any thread may call these functions. The sets' lock guards the state.
  */
@@ -38,6 +39,7 @@ bool held_events_add(struct held_events *held, struct sets *sets,
                      struct bytes events);
 enum store_pace held_events_pace(struct held_events *held, struct sets *sets,
                                  uint32_t slot);
+struct store_announced held_events_announced(struct sets *sets, uint32_t slot);
 
 /* ---- at the end of each worker's turn, without the sets' lock ---- */
 

@@ -425,6 +425,19 @@ messages_expiry_pace(void *node, uint32_t slot)
     return held_events_pace(held_of(node), sets_of(node), slot);
 }
 
+struct store_announced
+messages_announced(void *self, uint32_t slot)
+{
+    const struct node *node = self;
+    bool is_heard =
+        atomic_load(&node->shared.hub_signals.listening) & EVENTS_HASH;
+
+    /* A primary of release 1.0 does not tell a repaired copy. */
+    if (!is_heard || !cmd_has_level(&node->shared, FEATURE_LEVEL_13))
+        return (struct store_announced){0};
+    return held_events_announced(sets_of(node), slot);
+}
+
 /* ---- notify-keyspace-events ---- */
 
 /* Gossip would take too long: the client's next write may be on any node. */

@@ -49,6 +49,7 @@ void messages_key_lost(void *node, enum store_loss why,
                        const struct store_key *key);
 bool messages_hear_expiry(void *node);
 enum store_pace messages_expiry_pace(void *node, uint32_t slot);
+struct store_announced messages_announced(void *node, uint32_t slot);
 
 /* ---- events ---- */
 void messages_frame(struct worker *worker, struct bus_link *link,

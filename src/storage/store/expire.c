@@ -33,6 +33,7 @@ struct expiry {
     uint32_t looked, dropped;
     int64_t wall_ms;   /* in a ring, less the clock skew */
     int64_t prompt_ms; /* the present slot's keys are dropped up to here */
+    bool is_paced;
 };
 
 /* Replace an expired value by a tombstone, or remove it if none is needed. */
@@ -156,7 +157,10 @@ expire_fields(struct store *store, uint32_t at, struct table *table,
 {
     uint32_t allowed = FIELDS_MIN + expiry->budget / DROP_COST, freed = 0;
     uint32_t next = EXPIRE_NEVER, b, i;
+    struct store_announced announced = {0};
 
+    if (expiry->is_paced)
+        announced = store->listener.announced(store->listener.self, at);
     for (b = 0; b < table->bucket_count; b++) {
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             uint64_t entry = table->buckets[b].entry[i];
@@ -165,8 +169,8 @@ expire_fields(struct store *store, uint32_t at, struct table *table,
             if (entry == 0) continue;
             share = left =
                 freed + FIELDS_EACH < allowed ? allowed - freed : FIELDS_EACH;
-            tick =
-                field_expiry_visit(store, at, entry_object(entry), now, &left);
+            tick = field_expiry_visit(store, at, entry_object(entry), now,
+                                      announced, &left);
             freed += share - left;
             if (tick < next) next = tick;
         }
@@ -233,6 +237,7 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
     bool is_paced =
         listener->is_paced != NULL && listener->is_paced(listener->self);
     uint32_t from = store->expire_table, now, end, i;
+    bool has_skipped = false;
 
     if (atomic_load(&store->is_expiry_paused) ||
         expiry_clock(store, wall_ms) != wall_ms)
@@ -240,9 +245,13 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
     atomic_store(&store->expire_now, now);
+    expiry.is_paced = is_paced;
     expiry.prompt_ms = is_paced ? wall_ms : expiry.wall_ms;
     end = end_tick(&expiry);
-    if (from == 0 && !is_any_due(store, end)) return false;
+    if (from == 0 && !is_any_due(store, end)) {
+        atomic_store(&store->expire_swept, now);
+        return false;
+    }
 
     /* The first slot may be entered in the middle, so it also comes last. */
     for (i = 0; i < store->slot_count + (from > 0); i++) {
@@ -250,15 +259,19 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
         uint32_t due =
             atomic_load_explicit(&store->expire_at[at], memory_order_relaxed);
         enum store_pace pace;
-        bool is_done;
+        bool is_leased, is_done;
 
         if (due >= end) continue;
         pace = is_paced ? listener->pace(listener->self, at) : PACE_LATE;
         expiry.prompt_ms = pace == PACE_PROMPT ? wall_ms : expiry.wall_ms;
-        if (pace == PACE_WAIT || due >= end_tick(&expiry) ||
-            !store_visit_slot(store, at))
+        if (due >= end_tick(&expiry)) continue;
+        if (pace == PACE_WAIT || !store_visit_slot(store, at)) {
+            has_skipped = true;
             continue;
-        is_done = store_is_leased(store, at) ||
+        }
+        is_leased = store_is_leased(store, at);
+        has_skipped |= is_leased;
+        is_done = is_leased ||
                   expire_slot(store, at, i == 0 ? from : 0, now, &expiry);
         order_unlock(store, at);
         if (!is_done) {
@@ -267,6 +280,7 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
         }
     }
     store->expire_table = 0;
+    if (!has_skipped) atomic_store(&store->expire_swept, now);
     return false;
 }
 
@@ -285,6 +299,12 @@ uint32_t
 store_expiry_tick(const struct store *store)
 {
     return atomic_load(&store->expire_now);
+}
+
+uint32_t
+store_swept_tick(const struct store *store)
+{
+    return atomic_load(&store->expire_swept);
 }
 
 void

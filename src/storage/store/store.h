@@ -243,6 +243,8 @@ bool store_expire(struct store *store, uint32_t budget, int64_t wall_ms);
 /* Return a number that grows with time. Active expiry is reporting the hash
  * fields that have expired before it. */
 uint32_t store_expiry_tick(const struct store *store);
+/* The same, of the last store_expire() that left out no slot. */
+uint32_t store_swept_tick(const struct store *store);
 /* While paused, expired keys are hidden, and removed only by writes. */
 void store_pause_expiry(struct store *store, bool is_paused);
 /* Start or stop holding expired keys, for import-mode. A held key is live,
@@ -308,6 +310,12 @@ enum store_pace {
     PACE_WAIT,   /* not now */
 };
 
+/* Which expired hash fields a ring has announced, in store_expiry_tick(). */
+struct store_announced {
+    uint32_t tick; /* those that expired before it */
+    bool follows;  /* the rest is for another node to announce */
+};
+
 /* The first two run with the slot locked. None may call the store. */
 struct store_listener {
     /* The key gets a new value or is removed, for whatever reason. */
@@ -315,9 +323,10 @@ struct store_listener {
     /* May be NULL. The key's hash is not set. */
     void (*lost)(void *self, enum store_loss why, const struct store_key *key);
     void *self;
-    /* Both or neither. `pace` is asked only while `is_paced` returns true. */
+    /* All or none. The others are asked only while `is_paced` returns true. */
     bool (*is_paced)(void *self);
     enum store_pace (*pace)(void *self, uint32_t slot);
+    struct store_announced (*announced)(void *self, uint32_t slot);
 };
 /* Call before other threads use the store. */
 void store_set_listener(struct store *store,

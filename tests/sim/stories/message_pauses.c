@@ -193,6 +193,40 @@ CASE(pauses, a_successor_does_not_report_a_field_again)
     scene_end(&s);
 }
 
+/* The followers see the field expire before they have elected a successor. */
+CASE(pauses, a_successor_reports_the_fields_that_its_primary_has_not)
+{
+    for (int64_t ms = 300; ms <= 900; ms += 100) {
+        struct scene s = scene_of(ring_with_spares(3, 3, 1));
+
+        SAYS(s.sim, s.home, "HSET h f v g v", ":2\r\n");
+        SAYS(s.sim, s.home, "HPEXPIRE h 500 FIELDS 1 f", "*1\r\n:1\r\n");
+        (void)sim_run_for(s.sim, ms);
+        sim_pause(s.sim, s.primary, sim_now_ms(s.sim) + 4000);
+        HEARS(s.listener, EVENT("hexpired", "h"));
+        scene_end(&s);
+    }
+}
+
+/* The old primary's own entries are void, so it is repaired, and leads again.
+ */
+CASE(pauses, a_repaired_successor_does_not_report_a_field_again)
+{
+    for (int64_t ms = 2000; ms <= 2600; ms += 50) {
+        struct scene s = scene_of(ring_with_spares(3, 3, 1));
+        struct peer *writer = peer_open(s.sim, s.primary, 1);
+
+        SAYS(s.sim, s.home, "HSET h f v g v", ":2\r\n");
+        SAYS(s.sim, s.home, "HPEXPIRE h 1600 FIELDS 1 f", "*1\r\n:1\r\n");
+        sim_pause(s.sim, s.primary, sim_now_ms(s.sim) + ms);
+        peer_send(writer, "SET k v");
+        HEARS(s.listener, EVENT("hexpired", "h"));
+        HEARS(writer, "OK");
+        peer_close(writer);
+        scene_end(&s);
+    }
+}
+
 CASE(pauses, a_loading_node_loses_no_message_of_a_script)
 {
     struct scene s = scene_of(ring_with_logs(&SLOPPY, 3, 1, &QUICK));

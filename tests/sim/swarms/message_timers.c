@@ -9,13 +9,11 @@ enum {
     RENEWED = 8, /* the first timers; odd ones are hash fields */
     TIMERS = 48,
     RENEW_MS = 400,
-    AFTER_MS = 5000,    /* renewals and expiries go on after the freeze */
-    ELECTION_MS = 5000, /* an election excuses the fields so near to it */
+    AFTER_MS = 5000, /* renewals and expiries go on after the freeze */
 };
 
 struct timer {
     int64_t ttl_ms, due_ms;
-    bool is_excused;
 };
 
 struct listener {
@@ -133,9 +131,6 @@ renew_until(struct timers *timers, int64_t end_ms)
         for (uint32_t i = 0; i < TIMERS && timers->elections != before; i++) {
             timers->has_doubt |= timers->all[i].due_ms > began_ms - 1000 &&
                                  timers->all[i].due_ms < sim_now_ms(sim);
-            timers->all[i].is_excused |=
-                is_field(i) && timers->all[i].due_ms > began_ms - ELECTION_MS &&
-                timers->all[i].due_ms < sim_now_ms(sim) + 1000;
         }
     }
 }
@@ -175,8 +170,7 @@ check_timer(struct timers *timers, uint32_t i, struct timer_counts *counts)
     counts->expired += !exists;
     for (uint32_t node = 0; node < timers->world->nodes; node++) {
         const struct listener *listener = &timers->listeners[node];
-        bool is_owed = i >= RENEWED && !timers->all[i].is_excused &&
-                       !sim_is_closed(listener->conn);
+        bool is_owed = i >= RENEWED && !sim_is_closed(listener->conn);
 
         if (listener->events[i] > !exists || listener->events[i] < is_owed)
             ordered_fail(

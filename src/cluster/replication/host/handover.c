@@ -265,14 +265,19 @@ inherit(struct sets *sets, uint32_t index, struct position base)
         .how = present->may_have_run ? RSET_TRUNCATED : RSET_INTACT,
         .base = base,
         .is_heir = true};
+    uint64_t reported_tick = UINT64_MAX;
     struct set_view *from;
 
     for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
         CHECK_RULES(host_check_inherit(from->local));
+        reported_tick =
+            min_u64(reported_tick, local_set_last_report(from->local));
         from->local->is_handed_over = true;
     }
     present->views[index].local =
         local_set_new(sets, present->table, index, start);
+    if (reported_tick != UINT64_MAX)
+        present->views[index].local->reported_tick = (uint32_t)reported_tick;
 }
 
 /* Return when to try again at the latest. */

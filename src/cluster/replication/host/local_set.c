@@ -168,6 +168,7 @@ on_begin_repair(void *context, uint32_t follower)
 
     if (local->oneway == NULL) return;
     local->repairing |= 1U << follower;
+    local->must_report_again = true;
     local->sets->status.repairs++;
     oneway_begin_repair(local->oneway, follower);
 }
@@ -558,8 +559,24 @@ local_set_append_report(struct local_set *local, uint32_t tick)
     if (tick != 0) {
         wire_put_u8(changes, LOCAL_SET_REPORT);
         wire_put_u32(changes, tick);
+        local->own_reported_tick = tick;
     }
     (void)local_set_append(local, NULL, bytes_of(NULL, 0), buf_bytes(changes));
+}
+
+uint32_t
+local_set_last_report(const struct local_set *local)
+{
+    return (uint32_t)max_u64(local->reported_tick, local->own_reported_tick);
+}
+
+void
+local_set_repeat_report(struct local_set *local)
+{
+    if (!local->must_report_again || !local_set_may_write(local)) return;
+    local->must_report_again = false;
+    if (local_set_last_report(local) != 0)
+        local_set_append_report(local, local_set_last_report(local));
 }
 
 void

@@ -69,6 +69,11 @@ struct rset_ticket local_set_append_notes(struct local_set *local,
 /* Log an entry that changes no key. `tick` is that of LOCAL_SET_REPORT, or 0.
  */
 void local_set_append_report(struct local_set *local, uint32_t tick);
+/* Return the tick of the last such entry, whoever has appended it. */
+uint32_t local_set_last_report(const struct local_set *local);
+/* Append it again if a repair has begun. Otherwise the repaired copy would
+ * announce those fields once more as a primary. */
+void local_set_repeat_report(struct local_set *local);
 /* At the primary or such a copy: let tombstones up to `horizon` be purged. */
 void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
 

@@ -1,5 +1,6 @@
 #include "cluster/replication/host/repairs.h"
 
+#include "cluster/replication/host/local_set.h"
 enum {
     UNSENT_MAX = 256 * 1024, /* on a link, before it gets another piece */
     STEPS = 8, /* for one node in one turn, since clients wait meanwhile */
@@ -88,6 +89,7 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
     bool is_limited = sets->repair_rate > 0 && !is_urgent(local, follower);
 
     local->served_ms[follower] = now_ms;
+    local_set_repeat_report(local);
     if (*steps < STEPS)
         oneway_pause_walk(local->oneway, follower,
                           must_wait_for_other_sets(local, follower));

@@ -9,6 +9,10 @@
 #include "storage/store/slot.h"
 #include "storage/types/type_ops.h"
 
+/* A primary that has run so long after a field's time will not announce it: it
+ * knew no subscriber then. */
+enum { UNANNOUNCED_MS = 30 * 1000 };
+
 static int64_t
 start_ms(uint32_t tick)
 {
@@ -100,19 +104,29 @@ field_expiry_before_copy(struct store *store, const struct store_key *key)
 
 uint32_t
 field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
-                   uint32_t now, uint32_t *allowance)
+                   uint32_t now, struct store_announced announced,
+                   uint32_t *allowance)
 {
     struct collection *hash;
-    int64_t due_ms;
+    uint32_t through = now;
+    int64_t due_ms, free_ms;
     uint64_t freed;
 
     if (!object_is_indirect(object)) return EXPIRE_NEVER;
     hash = object_indirect(object).collection;
     if (!field_expiry_is_used(hash)) return EXPIRE_NEVER;
     if (lookup_is_held(store, slot, object)) return now;
-    report(store, slot, object, now);
-    freed =
-        hash_purge_expired(hash, purge_ms(store, slot, hash, now), *allowance);
+    free_ms = purge_ms(store, slot, hash, now);
+    if (announced.follows) {
+        through = (uint32_t)min_u64(
+            now,
+            max_u64(announced.tick, expire_tick(free_ms - UNANNOUNCED_MS)));
+        if (free_ms > start_ms(through)) free_ms = start_ms(through);
+    }
+    /* The listener gets those that have been announced apart from the rest. */
+    if (announced.tick < through) report(store, slot, object, announced.tick);
+    report(store, slot, object, through);
+    freed = hash_purge_expired(hash, free_ms, *allowance);
     store_count_expired_fields(store, freed);
     *allowance -= (uint32_t)freed;
     collection_view_refresh(object, hash);

@@ -4,6 +4,8 @@
  * Such fields are hidden at once. Active expiry visits the hash's table when
  * one is due, tells the listener, and frees it. A hash remembers the tick
  * through which it has reported, because freeing may take several visits.
+ * A follower neither passes nor frees a field before its primary has announced
+ * it, so that it can announce the field itself after a failover.
  *
  * Each owner frees a field by itself, once its own clock and another node's are
  * past the expiry by the allowed clock skew (store_confirm_time), and no
@@ -32,6 +34,7 @@ void field_expiry_note(struct store *store, uint32_t slot, struct table *table,
  * field that is left to free, or EXPIRE_NEVER. */
 uint32_t field_expiry_visit(struct store *store, uint32_t slot,
                             struct object *object, uint32_t now,
+                            struct store_announced announced,
                             uint32_t *allowance);
 /* For the listener, during field_expiry_visit(): return the tick of the first
  * field that is being reported. */

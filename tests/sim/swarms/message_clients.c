@@ -13,6 +13,7 @@ enum {
     KEYLESS_KINDS = 3,
     SETS_MOST = 32,
     STALL_MS = 200, /* with a stalled feed on top, a node lags */
+    BEHIND_MS = 20, /* with a stalled feed on top, it falls behind */
 };
 
 struct leaders {
@@ -274,12 +275,35 @@ send_lines(struct message_client *client, const char *lines, int64_t index)
     buf_deinit(&out);
 }
 
+/* Return the bystanders that the loss of its reply may disconnect. */
+static uint32_t
+concerned_by(uint32_t kind)
+{
+    if (strstr(KINDS[kind], "PUBLISH") == NULL || kind < KEYLESS_KINDS)
+        return 0;
+    return strstr(KINDS[kind], "EVAL") != NULL ? EVERYBODY : 1U << OF_CHANNEL;
+}
+
+static uint32_t
+roll_kind(const struct message_clients *all)
+{
+    static const uint32_t most[] = {[MIX_ALL] = EVERYBODY,
+                                    [MIX_NO_SCRIPTS] = 1U << OF_CHANNEL,
+                                    [MIX_PLAIN] = 0};
+    uint32_t kind;
+
+    do {
+        kind = roll(all, ARRAY_LEN(KINDS));
+    } while ((concerned_by(kind) & ~most[all->mix]) != 0);
+    return kind;
+}
+
 static void
 send_any(struct message_client *client)
 {
     struct message_clients *all = client->all;
     struct sent sent = {.connection = client->connection,
-                        .kind = roll(all, ARRAY_LEN(KINDS)),
+                        .kind = roll_kind(all),
                         .home = client->node,
                         .leaders = leaders_of(all->world),
                         .hearers = all->hearers};
@@ -323,6 +347,7 @@ watch_workers(struct message_clients *all, uint32_t node)
     for (uint32_t i = 0; i < sim_workers(sim); i++)
         is_suspended |= sim_is_suspended(sim, node, i);
     all->stalled_ms[node] = is_suspended ? all->stalled_ms[node] + 1 : 0;
+    all->has_stalled |= all->stalled_ms[node] >= BEHIND_MS;
     if (all->stalled_ms[node] >= STALL_MS)
         all->lags_until_ms[node] = sim_now_ms(sim) + STALL_MS;
 }
@@ -348,11 +373,40 @@ await_replies(const struct message_client *client)
     ordered_fail(client->all->world, "a client of node %u hangs", client->node);
 }
 
+static void
+on_bystander_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)conn, (void)bytes;
+    ((struct message_client *)context)->due.used = 0;
+}
+
+static void
+seat_bystander(struct message_clients *all, uint32_t node, uint32_t kind)
+{
+    static const char *const lines[] = {[OF_EVENTS] =
+                                            "PSUBSCRIBE __keyspace@*\n",
+                                        [OF_CHANNEL] = "SUBSCRIBE c\n",
+                                        [OF_SILENCE] = "SUBSCRIBE quiet\n"};
+    struct message_client *client = &all->bystanders[node][kind];
+    struct sim *sim = all->world->sim;
+
+    if (client->conn != NULL && !sim_is_closed(client->conn)) return;
+    if (client->conn != NULL) sim_disconnect(sim, client->conn);
+    client->all = all;
+    client->node = node;
+    client->conn = sim_connect(sim, node, roll(all, sim_workers(sim)), client,
+                               NULL, on_bystander_bytes);
+    ASSERT(client->conn != NULL);
+    send_lines(client, lines[kind], -1);
+    await_replies(client);
+}
+
 void
 message_clients_begin(struct message_clients *all, bool is_calm)
 {
     all->period++;
     all->is_calm = is_calm;
+    all->has_stalled = false;
     all->hearers = (1U << HOMES) - 1;
     all->first = sent_count(all);
     all->tenures = leaders_of(all->world).tenures;
@@ -363,6 +417,8 @@ message_clients_begin(struct message_clients *all, bool is_calm)
             send_lines(client, "PSUBSCRIBE *\n", -1);
         await_replies(client);
         memset(client->is_present, 0, sizeof(client->is_present));
+        for (uint32_t kind = 0; kind < BYSTANDERS; kind++)
+            seat_bystander(all, i, kind);
     }
     for (uint32_t i = 0; i < SENDERS; i++)
         (void)reconnects(all, &all->senders[i], i % HOMES);
@@ -397,12 +453,35 @@ message_clients_have_failed_over(const struct message_clients *all)
     return leaders_of(all->world).tenures != all->tenures;
 }
 
+uint32_t
+message_clients_concerned(const struct message_clients *all, uint32_t homes,
+                          bool in_flight)
+{
+    uint32_t concerned = 0;
+
+    for (uint32_t i = all->first; i < sent_count(all); i++) {
+        const struct sent *sent = sent_at(all, i);
+
+        if ((homes >> sent->home & 1) || (in_flight && !sent->has_one_primary))
+            concerned |= concerned_by(sent->kind);
+    }
+    return concerned;
+}
+
 void
-message_clients_check_closed(struct message_clients *all, uint32_t nodes)
+message_clients_check_closed(struct message_clients *all,
+                             const uint32_t allowed[HOMES])
 {
     for (uint32_t node = 0; node < HOMES; node++) {
+        for (uint32_t kind = 0; kind < BYSTANDERS; kind++) {
+            if (sim_is_closed(all->bystanders[node][kind].conn) &&
+                !(allowed[node] >> kind & 1))
+                ordered_fail(all->world,
+                             "node %u closes bystander %u in period %u", node,
+                             kind, all->period);
+        }
         if (!sim_is_closed(all->subscribers[node].conn)) continue;
-        if (!(nodes >> node & 1))
+        if (allowed[node] == 0)
             ordered_fail(all->world, "node %u closes its subscriber", node);
         all->closed += all->hearers >> node & 1;
         for (uint32_t i = all->first; i < sent_count(all); i++)
@@ -473,6 +552,8 @@ message_clients_end(struct message_clients *all)
     for (uint32_t i = 0; i < HOMES; i++) {
         check_order(all, &all->subscribers[i]);
         close_client(&all->subscribers[i]);
+        for (uint32_t kind = 0; kind < BYSTANDERS; kind++)
+            close_client(&all->bystanders[i][kind]);
     }
     for (uint32_t i = 0; i < sent_count(all); i++) {
         const struct sent *sent = sent_at(all, i);

@@ -12,6 +12,8 @@
  *   key's earlier events have left.
  * - Every answered message and event arrives, or the subscriber is
  *   disconnected. message_swarm.c says which faults may disconnect it.
+ *
+ * Each node also has three bystanders, who show whom a disconnection takes.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -19,6 +21,14 @@
 #include "sim/ordered_world.h"
 
 enum { HOMES = 3, SENDERS = 2 * HOMES, EVENT_KEYS = 8 };
+
+/* The bystanders: of keyspace events, of the channel that all messages use, and
+ * of a channel without any. */
+enum { OF_EVENTS, OF_CHANNEL, OF_SILENCE, BYSTANDERS };
+enum { EVERYBODY = (1 << BYSTANDERS) - 1 };
+
+/* What the senders publish with. */
+enum message_mix { MIX_ALL, MIX_NO_SCRIPTS, MIX_PLAIN };
 
 struct message_client {
     struct message_clients *all;
@@ -33,6 +43,8 @@ struct message_client {
 struct message_clients {
     struct ordered_world *world;
     struct message_client senders[SENDERS], subscribers[HOMES];
+    struct message_client bystanders[HOMES][BYSTANDERS];
+    enum message_mix mix;
     struct buf messages;
     uint32_t connections, period;
     uint32_t first;     /* the period's first message */
@@ -41,6 +53,7 @@ struct message_clients {
     /* For each node, a bit for each other that it reaches late. */
     uint32_t troubled[HOMES];
     int64_t stalled_ms[HOMES], lags_until_ms[HOMES]; /* by its threads */
+    bool has_stalled; /* a node's threads, for so long that it falls behind */
     uint64_t tenures; /* at the start of the period */
     bool is_calm;
     uint64_t numbers, events, expired, evicted; /* that were checked */
@@ -56,8 +69,15 @@ void message_clients_wait(struct message_clients *all, int64_t ms);
 void message_clients_rest(struct message_clients *all);
 /* Return true if some set has had a new primary in this period. */
 bool message_clients_have_failed_over(const struct message_clients *all);
-/* End a period, and check that only these nodes' subscribers were closed. */
-void message_clients_check_closed(struct message_clients *all, uint32_t nodes);
+/* Return the bystanders of this period's scripts and transactions that came
+ * from one of the `homes`, or with `in_flight`, that met a change of primary.
+ */
+uint32_t message_clients_concerned(const struct message_clients *all,
+                                   uint32_t homes, bool in_flight);
+/* End a period. `allowed` has, for each node, a bit for each bystander that may
+ * have been closed. Any of them allows that for its subscriber too. */
+void message_clients_check_closed(struct message_clients *all,
+                                  const uint32_t allowed[HOMES]);
 void message_clients_end(struct message_clients *all);
 
 #endif

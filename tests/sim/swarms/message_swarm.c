@@ -22,7 +22,14 @@ enum {
     ALL_HOMES = (1 << HOMES) - 1,
 };
 
-enum { PAUSE, PARTITION, RESET, CUT, SHUTDOWN, CRASH };
+/* DOOM: a link or a node is cut off, and the node dies before that ends. */
+enum { PAUSE, PARTITION, RESET, CUT, SHUTDOWN, KILL, POWER_LOSS, DOOM, FAULTS };
+
+struct failure {
+    uint32_t fault, node, other; /* `other`: the far end of a link */
+    uint32_t primary;            /* before the fault */
+    int64_t ms;
+};
 
 static uint32_t
 roll(const struct ordered_world *world, uint32_t below)
@@ -66,7 +73,7 @@ run_calm(struct ordered_world *world, struct message_clients *clients)
     message_clients_work(clients, WORK_MS);
     sim_hold_output(world->sim, slow, false);
     message_clients_rest(clients);
-    message_clients_check_closed(clients, 0);
+    message_clients_check_closed(clients, (uint32_t[HOMES]){0});
     limit_memory(world->sim, false);
 }
 
@@ -110,19 +117,37 @@ note_troubled(struct message_clients *clients, uint32_t node, uint32_t others)
     }
 }
 
-/* Return the nodes whose subscribers the fault may have disconnected. */
-static uint32_t
-may_close(const struct message_clients *clients, uint32_t fault, uint32_t node,
-          int64_t ms)
+static bool
+has_primary_failed(const struct message_clients *clients,
+                   const struct failure *failure)
 {
-    if (fault == RESET) return 0;
-    if (fault == SHUTDOWN) return 1U << node;
+    return message_clients_have_failed_over(clients) &&
+           (failure->node == failure->primary ||
+            (failure->fault == CUT && failure->other == failure->primary));
+}
+
+/* Return the bystanders at `home` that the fault may have disconnected. These
+ * are the rows of "When a subscriber is disconnected" in pubsub.md. */
+static uint32_t
+may_close(const struct message_clients *clients, const struct failure *failure,
+          uint32_t home)
+{
+    uint32_t fault = failure->fault, allowed = 0;
+
+    if (fault >= SHUTDOWN && home == failure->node) return EVERYBODY;
+    if (fault == RESET || fault == SHUTDOWN) return 0;
+    if (fault >= POWER_LOSS || (fault == KILL && clients->has_stalled))
+        return EVERYBODY;
+    if (failure->ms > OUTLASTED_MS && clients->troubled[home] != 0)
+        allowed |= 1U << OF_EVENTS | 1U << OF_CHANNEL;
+    if (has_primary_failed(clients, failure))
+        allowed |= 1U << OF_EVENTS | message_clients_concerned(
+                                         clients, 1U << failure->primary, true);
     /* Without a chain, a script's messages are lost with its first reply. */
-    if (fault != PAUSE && clients->unchained != 0) return ALL_HOMES;
-    return fault == CRASH || ms > OUTLASTED_MS ||
-                   message_clients_have_failed_over(clients)
-               ? ALL_HOMES
-               : 0;
+    if (fault == PARTITION || fault == CUT)
+        allowed |=
+            message_clients_concerned(clients, clients->unchained, false);
+    return allowed;
 }
 
 /* sim_call() would let the time pass unwatched, and the oracles would not know
@@ -137,55 +162,94 @@ shut_down(struct message_clients *clients, uint32_t node)
         message_clients_wait(clients, 1);
 }
 
+/* The resets hide how long the fault has lasted. */
 static void
-inject(struct message_clients *clients, uint32_t fault, uint32_t node,
-       int64_t ms)
+doom(struct message_clients *clients, const struct failure *failure)
 {
     struct sim *sim = clients->world->sim;
-    uint32_t other = (node + 1 + roll(clients->world, 2)) % HOMES;
+    uint32_t node = failure->node, others = clients->troubled[node];
+    bool resets_first = roll(clients->world, 2) == 0;
 
-    if (fault < SHUTDOWN)
+    sim_partition(sim, 1U << node, others);
+    for (uint32_t i = 0; i < HOMES && resets_first; i++) {
+        if (others >> i & 1) sim_reset_between(sim, node, i);
+    }
+    message_clients_work(clients, 100 + roll(clients->world, 500));
+    for (uint32_t i = 0; i < HOMES; i++) {
+        if (others >> i & 1) sim_reset_between(sim, node, i);
+    }
+    sim_crash(sim, node, false);
+    sim_heal(sim);
+}
+
+static void
+inject(struct message_clients *clients, const struct failure *failure)
+{
+    struct sim *sim = clients->world->sim;
+    uint32_t fault = failure->fault, node = failure->node;
+    uint32_t other = failure->other;
+    bool is_of_link = fault == RESET || fault == CUT ||
+                      (fault == DOOM && roll(clients->world, 2) == 0);
+
+    if (fault < SHUTDOWN || fault == DOOM)
         note_troubled(clients, node,
-                      fault >= RESET ? 1U << other : ALL_HOMES ^ 1U << node);
+                      is_of_link ? 1U << other : ALL_HOMES ^ 1U << node);
     /* Either end of a cut link can be the one that loses its primary. */
-    if (fault == CUT && ms >= LONG_MS) clients->unchained |= 1U << other;
+    if (fault == CUT && failure->ms >= LONG_MS)
+        clients->unchained |= 1U << other;
     switch (fault) {
-    case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
+    case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + failure->ms); break;
     case PARTITION:
         sim_partition(sim, 1U << node, ALL_HOMES ^ 1U << node);
         break;
     case RESET: sim_reset_between(sim, node, other); break;
     case CUT: sim_cut(sim, node, other, true); break;
     case SHUTDOWN: shut_down(clients, node); break;
-    default: sim_crash(sim, node, roll(clients->world, 2) == 0); break;
+    case DOOM: doom(clients, failure); break;
+    default: sim_crash(sim, node, fault == POWER_LOSS); break;
     }
+}
+
+static struct failure
+roll_failure(const struct ordered_world *world)
+{
+    struct failure failure = {.fault = roll(world, FAULTS),
+                              .primary = HOMES - 1};
+
+    while (failure.primary > 0 && ordered_number(world, failure.primary) !=
+                                      sets_primary(sim_sets(world->sim, 0), 0))
+        failure.primary--;
+    failure.node = roll(world, 2) == 0 ? roll(world, HOMES) : failure.primary;
+    failure.other = (failure.node + 1 + roll(world, 2)) % HOMES;
+    failure.ms = roll_duration(world);
+    return failure;
 }
 
 static void
 run_failure(struct ordered_world *world, struct message_clients *clients)
 {
     struct sim *sim = world->sim;
-    uint32_t node = HOMES - 1, fault = roll(world, CRASH + 1);
-    int64_t ms = roll_duration(world);
+    const struct failure failure = roll_failure(world);
+    uint32_t node = failure.node, fault = failure.fault, allowed[HOMES];
 
+    clients->mix = (enum message_mix)roll(world, MIX_PLAIN + 1);
     message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
-    while (node > 0 &&
-           ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
-        node--;
-    if (roll(world, 3) == 0) node = roll(world, HOMES);
     if (fault == SHUTDOWN) clients->hearers ^= 1U << node;
     message_clients_work(clients, WORK_MS / 2);
     stall_feeds(world, node);
     message_clients_work(clients, 30);
-    if (ms >= LONG_MS) clients->unchained = 1U << node;
-    inject(clients, fault, node, ms);
-    work_for(clients, ms);
+    if (failure.ms >= LONG_MS) clients->unchained = 1U << node;
+    inject(clients, &failure);
+    work_for(clients, failure.ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
         message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
-    message_clients_check_closed(clients, may_close(clients, fault, node, ms));
+    for (uint32_t i = 0; i < HOMES; i++)
+        allowed[i] = may_close(clients, &failure, i);
+    message_clients_check_closed(clients, allowed);
+    clients->mix = MIX_ALL;
     clients->unchained = 0;
     memset(clients->troubled, 0, sizeof(clients->troubled));
 }
@@ -194,8 +258,9 @@ static void
 run_division(struct ordered_world *world, struct message_clients *clients)
 {
     const struct sets_status *status = sets_status(sim_sets(world->sim, 0));
-    uint32_t slow = roll(world, HOMES);
+    uint32_t slow = roll(world, HOMES), allowed[HOMES];
 
+    clients->mix = (enum message_mix)roll(world, MIX_PLAIN + 1);
     message_clients_begin(clients, true);
     clients->unchained = ALL_HOMES;
     /* The next generation's messages can overtake those on this link. */
@@ -207,7 +272,10 @@ run_division(struct ordered_world *world, struct message_clients *clients)
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
     recover(world, clients);
     /* The new sets hand over, which can lose a reply and its messages. */
-    message_clients_check_closed(clients, ALL_HOMES);
+    for (uint32_t i = 0; i < HOMES; i++)
+        allowed[i] = message_clients_concerned(clients, 0, true);
+    message_clients_check_closed(clients, allowed);
+    clients->mix = MIX_ALL;
 }
 
 static void

@@ -28,6 +28,7 @@ struct sent {
     uint32_t heard_by, hearers;
     uint32_t late_from_home, late_from_primary, late_from_successor;
     bool is_event, is_answered, is_refused, is_chained, has_one_primary;
+    bool is_early; /* it was heard before its primary changed */
 };
 
 struct heard {
@@ -155,9 +156,9 @@ static uint32_t
 late_hearers(const struct sent *sent)
 {
     if (!is_logged(sent)) return sent->late_from_home;
-    return sent->late_from_home |
-           (sent->has_one_primary ? sent->late_from_primary
-                                  : sent->late_from_successor);
+    return sent->late_from_home | (sent->has_one_primary || sent->is_early
+                                       ? sent->late_from_primary
+                                       : sent->late_from_successor);
 }
 
 static uint32_t
@@ -180,6 +181,13 @@ drop_front(struct buf *buf, size_t size)
     memmove(buf->data, buf->data + size, buf->used);
 }
 
+static bool
+has_same_primary(const struct message_clients *all, const struct sent *sent)
+{
+    return sent->leaders.tenures != 0 &&
+           sent->leaders.tenures == leaders_of(all->world).tenures;
+}
+
 static void
 take_reply(struct message_client *client, const char *text)
 {
@@ -193,9 +201,7 @@ take_reply(struct message_client *client, const char *text)
     sent = sent_at(client->all, (uint64_t)index);
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
-    sent->has_one_primary =
-        sent->leaders.tenures != 0 &&
-        sent->leaders.tenures == leaders_of(client->all->world).tenures;
+    sent->has_one_primary = has_same_primary(client->all, sent);
     note_trouble(client->all, sent);
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
@@ -240,7 +246,10 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
             take_reply(client, text);
         } else if ((at = strchr(text, '=')) != NULL) {
             struct heard heard = {.index = strtoull(at + 1, &at, 10)};
+            struct sent *sent = sent_at(client->all, heard.index);
 
+            sent->is_early =
+                sent->is_early || has_same_primary(client->all, sent);
             heard.number = strtoull(at + 1, NULL, 10);
             if (strstr(at, "\nnew") == NULL)
                 buf_must_add(&client->heard, &heard, sizeof(heard));

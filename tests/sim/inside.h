@@ -137,6 +137,7 @@ struct caller { /* of sim_call */
 struct net; /* net.c */
 
 struct sim {
+    bool has_prompt_saves;
     struct sim_config config;
     struct rng rng;
     int64_t now_ms;

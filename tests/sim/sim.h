@@ -244,6 +244,9 @@ void sim_reset_one(struct sim *sim);
  * nodes notice after the link's delay, or when a partition between them ends.
  */
 void sim_reset_between(struct sim *sim, uint32_t a, uint32_t b);
+/* One in 16 writes of a node's small files takes seconds. End that, for a test
+ * that times the effect of another fault. */
+void sim_keep_saves_prompt(struct sim *sim);
 /* Every log line of a node is printed. */
 void sim_be_noisy(struct sim *sim);
 /* The largest backlog that any link between nodes had. */

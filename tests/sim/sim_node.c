@@ -107,13 +107,20 @@ effect_save(void *self, enum node_file file, struct bytes bytes)
     return true;
 }
 
+void
+sim_keep_saves_prompt(struct sim *sim)
+{
+    sim->has_prompt_saves = true;
+}
+
 /* A disk that takes seconds now and then. */
 static void
 effect_save_soon(void *self)
 {
     struct sim_node *node = self;
     struct sim *sim = node->sim;
-    uint64_t most_ms = rng_below(&sim->rng, 16) == 0 ? 6000 : 20;
+    uint64_t most_ms =
+        rng_below(&sim->rng, 16) == 0 && !sim->has_prompt_saves ? 6000 : 20;
 
     if (node->is_crashing) return;
     inside_push(sim,

@@ -200,6 +200,7 @@ trouble_world_start(struct trouble_world *world,
         .delay_most_ms = 1,
         .ring = &world->ring,
         .log = config->disk_bytes > 0 ? &world->log : NULL});
+    sim_keep_saves_prompt(world->sim);
     if (getenv("SIM_NOISY") != NULL) sim_be_noisy(sim);
     sim_crash(sim, 0, false); /* some settings are read only at the start */
     if (config->memory != NULL)

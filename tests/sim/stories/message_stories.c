@@ -22,6 +22,7 @@ scene_in(struct sim *sim)
 {
     struct scene s = {.sim = sim, .primary = primary_of(sim, 0, 3, "n")};
 
+    sim_keep_saves_prompt(sim);
     s.home = (s.primary + 1) % 3;
     s.far = (s.primary + 2) % 3;
     s.sender = peer_open(sim, s.home, sim_workers(sim) - 1);
@@ -134,8 +135,7 @@ CASE(messages, a_lagging_node_is_awaited_once_and_again_when_it_has_caught_up)
         sim_slow(s.sim, s.primary, s.far, ms);
         (void)sim_run_for(s.sim, 600);
     }
-    /* It waits 400 ms, and then until its debt is saved or it has arrived. */
-    cr_expect(lt(i64, longest_ms(&s, 1), 700));
+    cr_expect(lt(i64, longest_ms(&s, 1), 500));
     cr_expect(lt(i64, longest_ms(&s, 10), 50));
     for (int i = 0; i < 22; i++)
         cr_assert(*peer_next(s.listener, 2000) == 'm', "%d", i);

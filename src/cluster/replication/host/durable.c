@@ -7,7 +7,6 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/check.h"
-#include "cluster/replication/host/guard.h"
 #include "storage/log/order.h"
 #include "storage/persist/set_format.h"
 
@@ -244,23 +243,28 @@ follow_policy(struct durable *durable)
     save_all(durable);
 }
 
+bool
+durable_may_waive(const struct sets *sets)
+{
+    const struct durable *durable = sets->durable;
+
+    return durable != NULL && !durable->is_waived && !sets->is_alone &&
+           sets->self != RING_NOBODY &&
+           sets->time.now_ms >= durable->waive_ms &&
+           !log_is_covered(durable->log);
+}
+
 /* The stamp makes every checkpoint so far out of date, and those of a waived
  * log name no run. So a restart trusts neither this copy's keys nor its votes.
  */
-void
-durable_waive(struct sets *sets)
+bool
+durable_waive(struct sets *sets, uint64_t run)
 {
     struct durable *durable = sets->durable;
-    uint64_t run;
 
-    if (durable == NULL || durable->is_waived || sets->is_alone ||
-        sets->self == RING_NOBODY || sets->time.now_ms < durable->waive_ms ||
-        log_is_covered(durable->log))
-        return;
-    run = guard_mint(sets, 0);
     if (!sets->config.save_run(sets->config.log_context, run)) {
         durable->waive_ms = sets->time.now_ms + WAIVE_RETRY_MS;
-        return;
+        return false;
     }
     sets->logged_run = run;
     sets->has_saved_run = true;
@@ -270,11 +274,11 @@ durable_waive(struct sets *sets)
     for (struct stored_set *at = durable->all; at != NULL; at = at->next) {
         if (at->local != NULL) touch(durable, at);
     }
-    guard_note_progress(sets);
     sets->config.log(sets->config.log_context,
                      "replica sets: going on without the commit log, because "
                      "stop-writes-on-bgsave-error is no; after a restart, this "
                      "node's copies will be repaired");
+    return true;
 }
 
 /* All that the log missed has been appended again. */

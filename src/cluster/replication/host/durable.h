@@ -74,10 +74,12 @@ void durable_serve(struct sets *sets, uint64_t below_id);
 bool durable_commit(struct sets *sets);
 /* Act on what has been synced. The result is the same. */
 bool durable_poll(struct sets *sets);
-/* The disk refuses the log. If the log lacks something, let no entry and no
- * checkpoint wait for it until it is complete again. Nothing changes unless a
- * stamp outside the log can record that. */
-void durable_waive(struct sets *sets);
+/* Return true if the log lacks something, and durable_waive() may be tried. */
+bool durable_may_waive(const struct sets *sets);
+/* The disk refuses the log. Let no entry and no checkpoint wait for it until it
+ * is complete again. Return false, and change nothing, if the new stamp `run`
+ * cannot be saved outside the log. */
+bool durable_waive(struct sets *sets, uint64_t run);
 /* Stop waiting for the checkpoints. All their sets must have ended here, and no
  * message of those may still be queued. */
 void durable_lift_barrier(struct sets *sets);

@@ -80,7 +80,8 @@ sets_waive_log(struct sets *sets, struct log *log, struct sets_time time)
 
     if (durable == NULL || durable->is_waived || log_is_covered(log)) return;
     guard_enter(sets, time);
-    durable_waive(sets);
+    if (durable_may_waive(sets) && durable_waive(sets, guard_mint(sets, 0)))
+        guard_note_progress(sets);
     guard_leave(sets);
 }
 

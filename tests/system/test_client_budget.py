@@ -19,7 +19,8 @@ pytestmark = pytest.mark.full
 
 @pytest.fixture
 def cache(make_ring, size):
-    ring = make_ring(size, *CACHE)
+    # The peak would include mapped pages of a log, which the kernel can drop.
+    ring = make_ring(size, *CACHE, "--save", "")
     for node in ring:
         confine(node, LIMIT)
     fill(ring.start()[0], LIMIT)

@@ -3,7 +3,9 @@
  * reads that total in each tick, and whenever its own part has moved by a step.
  *
  * Lack of progress is counted in ticks. So the time in which the worker itself
- * could not run is not held against its clients.
+ * could not run is not held against its clients. The kernel reports a socket as
+ * writable only once a third of its buffer is free, which can take a steady
+ * reader many seconds. So under pressure each tick tries the full sockets.
  */
 #include "node/client_budget.h"
 
@@ -126,7 +128,8 @@ unlist(struct budget *budget, struct session *session)
     end_wait(session);
     chain_remove(&holding->in_holders);
     budget->holder_count--;
-    holding->is_listed = holding->is_refused = holding->runs_large = false;
+    holding->is_listed = holding->is_refused = false;
+    holding->runs_large = holding->retries_send = false;
     if (budget->favoured == session) budget->favoured = NULL;
     session_pause_at(session, SESSION_OUT_PAUSE);
 }
@@ -145,7 +148,8 @@ oldest_sender(struct budget *budget)
     struct chain *link;
 
     CHAIN_FOR(link, &budget->holders) {
-        if (2 * input_bytes(HOLDER(link)) > holding_bytes(HOLDER(link)))
+        if (HOLDER(link)->blocked == NULL &&
+            2 * input_bytes(HOLDER(link)) > holding_bytes(HOLDER(link)))
             return HOLDER(link);
     }
     return NULL;
@@ -424,9 +428,11 @@ throttle(struct worker *worker, struct session *session)
 
     if (session->holding.wait > HOLDING_AWAITS_INPUT) return;
     if (budget->pressure != EASY) {
-        /* A direct SET has all of its memory already. */
-        bool wants_input =
-            session->direct_set == NULL && input_bytes(session) >= much;
+        /* A direct SET has all of its memory already. A blocked client could
+         * not use its turn, so only the pause limits its input. */
+        bool wants_input = session->direct_set == NULL &&
+                           session->blocked == NULL &&
+                           input_bytes(session) >= much;
         uint64_t expected =
             client->op_bytes + client->op_count * client->op_largest;
 
@@ -503,6 +509,17 @@ note_progress(struct session *session, int64_t now_ms)
     }
 }
 
+/* Return true if the favoured client must not hold up the waiters any longer.
+ * If too many silent ones follow each other, the pressure becomes urgent, and
+ * they are closed sooner. */
+static bool
+wastes_favour(const struct budget *budget, const struct session *session)
+{
+    return (session->client.flags & CLIENT_WAITING) || session->is_paused ||
+           session->holding.idle_ticks >
+               (budget->pressure <= TIGHT ? 1 : STUCK_TICKS);
+}
+
 static void
 tick(struct worker *worker)
 {
@@ -517,15 +534,15 @@ tick(struct worker *worker)
 
         note_progress(session, worker_env(worker)->now_ms);
         throttle(worker, session);
-        if (pause != session->out_pause || wait != session->holding.wait)
+        session->holding.retries_send = budget->pressure != EASY &&
+                                        session->holding.is_refused &&
+                                        session->holding.idle_ticks > 0;
+        if (pause != session->out_pause || wait != session->holding.wait ||
+            session->holding.retries_send)
             worker_wake(worker, session);
     }
     reclaim(worker, TIGHT);
-    /* A silent one must not hold up the waiters. If too many follow it, the
-     * pressure becomes urgent, and they are closed sooner. */
-    if (budget->favoured != NULL &&
-        budget->favoured->holding.idle_ticks >
-            (budget->pressure <= TIGHT ? 1 : STUCK_TICKS))
+    if (budget->favoured != NULL && wastes_favour(budget, budget->favoured))
         budget->favoured = NULL;
 }
 

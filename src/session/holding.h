@@ -32,6 +32,7 @@ struct holding {
     uint8_t wait;         /* enum holding_wait */
     bool is_listed;       /* in_holders is in use */
     bool is_refused;      /* its socket did not take all of the last send */
+    bool retries_send;    /* the loop must try that socket again when woken */
     bool may_start;       /* its HOLDING_AWAITS_START has just ended */
     bool runs_large;      /* a large request is under way in the ring */
 };

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import resource
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -121,3 +122,22 @@ def test_a_lone_pipeline_is_sent_whole_before_any_read(cache, connect):
     pair = [("SET", "page", VALUE[:50_000]), ("GET", "page")]
     assert client.many(pair * 300, 600) == ["+OK", VALUE[:50_000]] * 300
     assert total(cache, "evicted_clients") == 0
+
+
+def test_a_slow_but_steady_reader_is_not_closed(make_node, connect):
+    """The kernel reports a large socket buffer as writable only once a third of
+    it is free, which takes this reader longer than the budget waits."""
+    node = make_node("--maxmemory-clients", "16mb").start()
+    holder, reader = connect([node], 2, receive_room=200_000)
+    holder("RPUSH", "list", VALUE)
+    assert holder.many([("CLIENT", "NO-EVICT", "on"), ("MULTI",),
+                        ("SET", "key", VALUE * 19)])[-1] == "+QUEUED"
+    reader.sock.sendall(command("LRANGE", "list", 0, -1) * 20)
+    received = b""
+    for _ in range(60):
+        received += reader.file.read(25_000)
+        time.sleep(0.1)
+    expected = command(VALUE) * 20
+    received += reader.file.read(len(expected) - len(received))
+    assert total([node], "evicted_clients") == 0
+    assert received == expected

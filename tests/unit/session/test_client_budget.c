@@ -98,6 +98,46 @@ CASE(client_budget, silent_senders_are_closed_except_for_the_oldest)
     talk_end(&talk);
 }
 
+/* The senders together fill the budget, so only an exemption lets one finish.
+ */
+CASE(client_budget, blocked_clients_do_not_hold_up_the_senders)
+{
+    struct buf request = large_request("*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n");
+    struct buf pipeline = large_request("BLPOP q 0\r\n*2\r\n$6\r\nEXISTS\r\n");
+    struct talk_peer *peers[PEERS], *blocked[2], *other;
+    struct talk talk;
+
+    talk_start(&talk, 1);
+    other = talk_open(&talk, 0);
+    for (size_t i = 0; i < ARRAY_LEN(blocked); i++) {
+        blocked[i] = talk_open(&talk, 0);
+        send_until(blocked[i], &pipeline, VALUE / 3);
+    }
+    for (size_t i = 0; i < PEERS; i++) {
+        peers[i] = talk_open(&talk, 0);
+        send_until(peers[i], &request, VALUE / 3);
+    }
+    talk_set(&talk, SETTING_MAXMEMORY_CLIENTS, "1mb");
+    for (uint32_t round = 0; round < 2 * PEERS; round++) {
+        pass_ticks(&talk, 1);
+        for (size_t i = 0; i < PEERS; i++)
+            send_until(peers[i], &request, request.used);
+    }
+    cr_expect(METRIC(client_budget_pauses) > 0);
+    SAYS(other, "STRLEN k\r\nRPUSH q x x\r\n", ":6000000\r\n:2\r\n");
+    worker_turn_end(other->worker);
+    pass_ticks(&talk, 1);
+    for (size_t i = 0; i < ARRAY_LEN(blocked); i++) {
+        send_until(blocked[i], &pipeline, pipeline.used);
+        cr_expect(eq(str, talk_heard(blocked[i]),
+                     "*2\r\n$1\r\nq\r\n$1\r\nx\r\n:0\r\n"));
+    }
+    cr_expect(eq(u64, METRIC(evicted_clients), 0));
+    buf_deinit(&request);
+    buf_deinit(&pipeline);
+    talk_end(&talk);
+}
+
 CASE(client_budget, transactions_count_and_all_finish)
 {
     struct buf request = {0};

@@ -542,6 +542,7 @@ conn_continue(struct loop *loop, struct conn *conn)
     if (!(conn->session->client.flags & CLIENT_KILLED) && !loop->is_stopping) {
         conn_input(loop, conn, NULL, 0);
     }
+    if (UNLIKELY(conn->session->holding.retries_send)) conn->is_full = false;
     if (conn_flush(loop, conn)) (void)conn_settle(loop, conn);
 }
 

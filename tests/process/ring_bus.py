@@ -132,13 +132,13 @@ class Watch:
 
     def __init__(self, node):
         self.node = node
-        self.memory, self.descriptors = node.memory(), node.descriptors()
+        self.memory, self.descriptors = node.resident(), node.descriptors()
 
     def compare(self, what, mib=16):
         node = self.node
         check(node.is_running(), f"{what}: node {node.index} lives",
               node.tail())
-        grown = node.memory() - self.memory
+        grown = node.resident() - self.memory
         check(SANITIZED or grown < mib * MIB,
               f"{what}: node {node.index} does not grow", grown)
         check(wait_until(lambda: node.descriptors() <= self.descriptors + 2),
@@ -506,7 +506,7 @@ def test_peer_that_does_not_read():
     # 400 values of 100 KB on each; queues of 64 MB a link
     for watch in watches:
         watch.compare("a deaf peer", 40 + 2 * 2 * 64 + 64)
-    grown = [(w.node.memory() - w.memory) // MIB for w in watches]
+    grown = [(w.node.resident() - w.memory) // MIB for w in watches]
     print(f"a deaf peer: {grown} MiB more, {len(failed)} writes failed")
     ring.heal()
     ring.check_healthy("it reads again")

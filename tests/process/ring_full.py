@@ -51,7 +51,7 @@ def cache(ring, seconds):
             refused += [r for r in client.sure(sets) if r != "+OK"]
         if turn % 8 == 0:
             for i, node in enumerate(ring.nodes):
-                largest[i] = max(largest[i], node.memory())
+                largest[i] = max(largest[i], node.resident())
     for client in clients:
         client.close()
     return hits / max(reads, 1), reads, refused, largest
@@ -70,8 +70,8 @@ def test_full_ring():
         # Buffers grow for a moment when a peer is not scheduled.
         check(most <= limit * MIB * 1.25, f"the peak is near {limit} MiB",
               most / MIB)
-        check(wait_until(lambda: node.memory() <= limit * MIB, 60),
-              f"memory returns to {limit} MiB", node.memory() / MIB)
+        check(wait_until(lambda: node.resident() <= limit * MIB, 60),
+              f"memory returns to {limit} MiB", node.resident() / MIB)
     check(ratio > 0.45, "what is hot stays", ratio)
 
     def counts():

@@ -21,6 +21,7 @@ SERVER = Path(os.environ.get("KULA_SERVER")
 CTL = SERVER.with_name("kula-ctl")
 # Seconds after which a wait counts as a hang. Not a measure of speed.
 TIMEOUT = 90
+MAPPING = re.compile(r"^[0-9a-f]+-[0-9a-f]+ (.*)\n(?:.*\n)*?Rss: +(\d+)", re.M)
 
 
 def wait_for(condition, what="the condition", timeout=TIMEOUT,
@@ -151,6 +152,12 @@ class Server:
         if not (found := re.search(rf"{field}:\s+(\d+)", status)):
             raise ProcessLookupError(f"the server exited:{self.tail()}")
         return int(found[1]) * 1024
+
+    def resident(self):
+        """Leave out the cached pages of the commit log, as maxmemory does."""
+        text = Path(f"/proc/{self.pid}/smaps").read_text()
+        return 1024 * sum(int(size) for mapping, size in MAPPING.findall(text)
+                          if str(self.dir) not in mapping)
 
     def descriptors(self):
         """Count open files, but not those that are open only for a moment."""

@@ -491,11 +491,11 @@ def large_story(ring):
           "pipelines of large SETs")
     clients[0].many([("SET", key, key.encode() * (size // len(key)))
                      for key in keys])
-    before = [node.memory() for node in ring.nodes]
+    before = [node.resident() for node in ring.nodes]
     for client in clients:
         client.sock.sendall(b"".join(command("GET", key) for key in keys * 3))
     time.sleep(1)  # nobody reads
-    grown = [node.memory() - was for node, was in zip(ring.nodes, before)]
+    grown = [node.resident() - was for node, was in zip(ring.nodes, before)]
     check(max(grown) < 300_000_000, "memory for what nobody reads", grown)
     wrong = 0
     for i in range(3 * count):

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from harness import wait_for
-from resident import await_maxmemory, resident_bytes
+from resident import await_maxmemory
 
 LIMIT = 64 * 1024 * 1024
 # The long timeout keeps links open if a busy host stalls a worker for seconds.
@@ -69,7 +69,7 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     for first in range(0, keys, 100):
         client.mset({f"{{{first}}}{i}": noise(2000) for i in range(100)})
     # maxmemory limits resident memory, which is well above used_memory.
-    limits = [resident_bytes(node) - node.info()["used_memory_dataset"] // 4
+    limits = [node.resident() - node.info()["used_memory_dataset"] // 4
               for node in ring]
     for node, limit in zip(ring, limits):
         node.here("CONFIG", "SET", "maxmemory", limit)
@@ -77,7 +77,7 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     for node, limit in zip(ring, limits):
         assert node.call("SET", "new", "value")
-        wait_for(lambda: resident_bytes(node) <= limit * 1.01, "eviction")
+        wait_for(lambda: node.resident() <= limit * 1.01, "eviction")
     # About two thirds stay, because a node keeps some room below its limit.
     assert 0.55 * keys < client.dbsize() < keys
 

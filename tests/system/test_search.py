@@ -212,7 +212,7 @@ def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
                     assert (cache.check(reader, number)
                             or not reader.exists(f"cache:{number}"))
                     searches += 1
-            samples += [node.memory() for node in lasting]
+            samples += [node.resident() for node in lasting]
             time.sleep(0.1)
         periods.append(samples)
         if event:

@@ -16,6 +16,8 @@ from resp import Client, command
 MIB = 1 << 20
 LIMIT = 192 * MIB
 CACHE = "--maxmemory-policy", "allkeys-lru"
+# peak() cannot tell how much of the peak was the cached pages of a log.
+NO_LOG = "--save", ""
 WRITE_MANY = "for i = 1, ARGV[2] do redis.call('SET', 'k' .. i, ARGV[1]) end"
 # A script that calls INFO is run by its client's node, as a transaction.
 PREFIXES = "", "redis.call('INFO', 'none') "
@@ -75,7 +77,7 @@ def attempt(node, *command):
 
 def with_spare(make_ring, limit=LIMIT):
     """Three owners and a spare, unstarted."""
-    ring = make_ring(4, *CACHE)
+    ring = make_ring(4, *CACHE, *NO_LOG)
     ring[3].options += ["--ring-role", "spare"]
     for node in ring:
         confine(node, limit)
@@ -121,7 +123,8 @@ def test_a_full_ring_takes_a_large_delete(full_ring):
 
 @pytest.mark.full
 def test_a_large_key_moves_between_nearly_full_nodes(make_ring):
-    ring, value = make_ring(3, "--maxmemory", "400mb"), os.urandom(12 * MIB)
+    ring = make_ring(3, "--maxmemory", "400mb", *NO_LOG)
+    value = os.urandom(12 * MIB)
     for node in ring:
         confine(node, 112 * MIB)
     node = ring.start()[0]
@@ -206,7 +209,7 @@ def test_large_writes_that_arrive_together_take_turns(make_ring):
 
 @pytest.mark.full
 def test_a_follower_divides_its_memory_among_its_primaries(make_ring):
-    ring, value = make_ring(5, *CACHE), os.urandom(7 * MIB)
+    ring, value = make_ring(5, *CACHE, *NO_LOG), os.urandom(7 * MIB)
     for node in ring:
         confine(node, 128 * MIB)
     fill(ring.start()[0], 256 * MIB)
@@ -244,7 +247,7 @@ def test_concurrent_large_writes_stay_within_the_containers(full_ring):
 
 @pytest.mark.full
 def test_a_primary_spares_a_follower_with_a_smaller_container(make_ring):
-    ring = make_ring(3, "--maxmemory", "200mb")
+    ring = make_ring(3, "--maxmemory", "200mb", *NO_LOG)
     confine(ring[2], 100 * MIB)
     ring.start()
     fill(ring[0], 60 * MIB)
@@ -303,7 +306,7 @@ def test_a_load_that_outgrows_the_container_names_the_cure(make_node):
 
 @pytest.mark.full
 def test_a_refill_that_outgrows_the_container_names_the_cure(make_ring):
-    ring = make_ring(3, "--maxmemory", "200mb", "--save", "").start()
+    ring = make_ring(3, "--maxmemory", "200mb", *NO_LOG).start()
     fill(ring[0], 100 * MIB)
     ring[2].kill()
     confine(ring[2], 64 * MIB).start()

@@ -213,7 +213,7 @@ def test_successful_start_prints_no_warnings(daemon):
     result = run(*daemon.command("--save", "60 1",
                                  "--appenddirname", "snapshot"))
     assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
-    assert "save has no effect" in daemon.log()
+    wait_for(lambda: "The keys are only in memory" in daemon.log())
 
 
 @pytest.mark.parametrize("number, cause", [

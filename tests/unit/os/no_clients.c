@@ -66,6 +66,13 @@ worker_close(struct worker *worker, struct session *session)
 }
 
 bool
+worker_is_tight(const struct worker *worker)
+{
+    (void)worker;
+    return false;
+}
+
+bool
 worker_has_backlog(const struct worker *worker)
 {
     (void)worker;

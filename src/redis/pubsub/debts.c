@@ -211,9 +211,12 @@ hub_begin_saving_debts(struct hub *hub, uint8_t file[HUB_DEBTS_BYTES])
         if (debt->owed == DEBT_NONE && peer->is_member)
             file[peer->node / 8] &= (uint8_t) ~(1U << peer->node % 8);
     }
-    lock_drop(&hub->lock);
     if (most == DEBT_NONE) memset(file, 0, HUB_DEBTS_BYTES);
     if (most == DEBT_EVENTS) file[0] &= (uint8_t)~1U;
+    /* A later peer counts its inherited debt as saved. */
+    for (size_t i = 0; i < HUB_DEBTS_BYTES; i++)
+        hub->debts.former[i] &= file[i];
+    lock_drop(&hub->lock);
     return true;
 }
 

@@ -274,3 +274,33 @@ CASE(loss, a_long_load_does_not_confirm_a_subscription_without_a_peer)
         hub_free(b.hub);
     }
 }
+
+/* The last run's file names every number that was no member's. */
+CASE(loss, a_node_that_joins_after_the_debts_are_paid_needs_a_saved_one)
+{
+    const struct hub_member first = {.node = PEER}, later = {.node = PEER + 1};
+    struct hub_ring ring = {1, false, &first, 1};
+    struct bench b = {.now_ms = 1};
+    struct hub_receipt receipt = {0};
+    uint8_t file[HUB_DEBTS_BYTES];
+
+    b.hub = hub_new(1, (uint8_t[32]){0}, &b.signals);
+    memset(file, 0xff, sizeof(file));
+    hub_load_debts(b.hub, bytes_of(file, sizeof(file)));
+    hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
+    ring.count = 0;
+    hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
+    hub_settle_debts(b.hub);
+    cr_assert(hub_begin_saving_debts(b.hub, file) && file[0] == 0);
+    hub_end_saving_debts(b.hub);
+
+    ring = (struct hub_ring){1, false, &later, 1};
+    hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
+    debts_incur_unknown(b.hub, &receipt);
+    cr_expect(!hub_has_arrived(b.hub, 0, &receipt, HUB_WAIT_PROMPT));
+    cr_assert(hub_begin_saving_debts(b.hub, file));
+    cr_expect(file[0] >> later.node & 1);
+    hub_end_saving_debts(b.hub);
+    cr_expect(hub_has_arrived(b.hub, 0, &receipt, HUB_WAIT_PROMPT));
+    hub_free(b.hub);
+}

@@ -161,6 +161,18 @@ own_reads_locate(struct coord *coord, const struct store_key *keys,
     return place;
 }
 
+/* The script starts again after the wait. If each wait cleared one slot, its
+ * time would grow with the square of its keys. */
+bool
+own_reads_hold_undeclared(struct coord *coord, const struct store_key *key)
+{
+    if (own_reads_locate(coord, key, 1) != OWN_WRITES_PENDING) return false;
+    waiting_lock(coord);
+    own_writes_ask_ahead(coord->ordered.sets);
+    sets_leave(coord->ordered.sets);
+    return true;
+}
+
 bool
 own_reads_hold_listings(struct coord *coord)
 {

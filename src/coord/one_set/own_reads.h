@@ -25,6 +25,9 @@ void own_reads_note_answer(struct coord *coord, const struct op *op,
 /* As own_writes_locate(), for several keys. */
 uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,
                           uint32_t count);
+/* Return true if a script's undeclared key must wait for provisional writes. */
+bool own_reads_hold_undeclared(struct coord *coord,
+                               const struct store_key *key);
 /* Return true if a command that reads all slots must wait for the writes of an
  * outage (replication/host/forks/held_writes.h). */
 bool own_reads_hold_listings(struct coord *coord);

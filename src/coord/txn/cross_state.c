@@ -197,8 +197,7 @@ cross_place_key(struct cross *cross, uint32_t key)
     /* The next attempt waits for the key before it takes any lease. A hold has
      * waited for all keys. */
     if (cross->hold.id == 0 && !cross->has_committed &&
-        own_reads_locate(cross->coord, &cross->key_set.keys[key], 1) ==
-            OWN_WRITES_PENDING) {
+        own_reads_hold_undeclared(cross->coord, &cross->key_set.keys[key])) {
         cross_abandon(cross, CROSS_RESTART);
         return false;
     }

@@ -219,6 +219,32 @@ CASE(ring_outages, so_do_those_in_a_ring_of_one_set)
     }
 }
 
+/* Each key names the next, so no dry run can find them. */
+CASE(ring_outages, a_script_does_not_restart_for_each_write_of_an_outage)
+{
+    struct scene scene = scene_of(&SLOPPY, 836);
+    uint32_t node = scene.others[0];
+    long before;
+
+    cut_for(&scene, LONG_MS);
+    for (uint32_t i = 0; i < 60; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "SET %u %u", i, i + 1);
+        SAYS(scene.sim, node, line, "+OK\r\n");
+    }
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, LONG_MS);
+    before = ring_info(scene.sim, node, "transaction_restarts");
+    SAYS(scene.sim, node,
+         "EVAL \"local key = 0 for i = 1, 60 do key = redis.call('GET', key) "
+         "end return key\" 0",
+         "$2\r\n60\r\n");
+    cr_expect(lt(
+        long, ring_info(scene.sim, node, "transaction_restarts") - before, 6));
+    sim_free(scene.sim);
+}
+
 /* The old primary has taken the write. It reaches its followers again, and so
  * resumes, before it hears that they have elected another. */
 CASE(ring_outages, a_replaced_primary_that_resumes_still_announces_its_writes)

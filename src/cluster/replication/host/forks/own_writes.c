@@ -236,17 +236,12 @@ age_questions(struct sets *sets, struct write_holder *holder)
     }
 }
 
-/* The horizon stands still while any member is down, and marks slow reads. So
- * old ones are settled without waiting for a command. */
-static void
-settle_old_marks(struct sets *sets)
+void
+own_writes_ask_ahead(struct sets *sets)
 {
-    enum { OLD_MS = 60 * 1000, TICK_SLOTS = 64 };
-    uint32_t left = TICK_SLOTS;
+    enum { AHEAD_SLOTS = 64 };
+    uint32_t left = sets->present.table != NULL ? AHEAD_SLOTS : 0;
 
-    if (sets->own_writes.holders == NULL || sets->present.table == NULL ||
-        sets->time.wall_ms < sets->own_writes.marked_wall_ms + OLD_MS)
-        return;
     for (uint32_t slot = 0; slot < slot_count(sets) && left > 0; slot++) {
         if (!own_writes_are_in(sets, slot) ||
             !(sets_slot_view(sets, slot)->published & SLOT_IS_ORDERED))
@@ -254,6 +249,19 @@ settle_old_marks(struct sets *sets)
         (void)own_writes_locate(sets, slot);
         left--;
     }
+}
+
+/* The horizon stands still while any member is down, and marks slow reads. So
+ * old ones are settled without waiting for a command. */
+static void
+settle_old_marks(struct sets *sets)
+{
+    enum { OLD_MS = 60 * 1000 };
+
+    if (sets->own_writes.holders == NULL || sets->present.table == NULL ||
+        sets->time.wall_ms < sets->own_writes.marked_wall_ms + OLD_MS)
+        return;
+    own_writes_ask_ahead(sets);
     if (!own_writes_exist(sets)) forget_all(sets);
 }
 

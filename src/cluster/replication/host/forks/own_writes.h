@@ -34,6 +34,8 @@ void own_writes_deinit(struct sets *sets);
 void own_writes_mark(struct sets *sets, uint16_t holder, uint32_t slot);
 /* It also waits for the writes of held_writes.h. */
 uint32_t own_writes_locate(struct sets *sets, uint32_t slot);
+/* Ask for the first few marked slots, although no command waits for them. */
+void own_writes_ask_ahead(struct sets *sets);
 /* Return a reachable holder of the slot, this node if it is one, or
  * RING_NOBODY. */
 uint32_t own_writes_holder(struct sets *sets, uint32_t slot);

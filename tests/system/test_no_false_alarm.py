@@ -15,7 +15,7 @@ from production_ring import production_ring
 from releases import LATEST, old_server
 from test_docs import PATIENCE, Addresses
 from test_examples import open_terminal
-from test_warnings import IN_MEMORY, let_checks_run
+from test_warnings import let_checks_run
 
 pytestmark = pytest.mark.full
 # The test decides where the nodes listen and how they find each other.
@@ -23,14 +23,13 @@ PLACED = re.compile(r"(port|tls-port|bus-port|\S*bind|ring-seeds|include) ")
 each_origin = pytest.mark.parametrize("is_upgrade", [False, True])
 
 
-def await_no_alarm(ask, notes=()):
+def await_no_alarm(ask):
     """`ask` returns kula-ctl's JSON. A busy machine can make a node sick."""
     def is_quiet():
         status = json.loads(ask())
         print(status["problems"], status["findings"], status["notes"])
         return (status["healthy"] and not status["findings"] and
-                [row["text"].split(",")[0] for row in status["notes"]] ==
-                list(notes))
+                not status["notes"])
 
     wait_for(is_quiet, "a status without warnings")
 
@@ -127,8 +126,7 @@ def test_utils_start(tmp_path, is_upgrade):
             wait_for(lambda: all(row["age_s"] > 2 for row in json.loads(
                 shell(f"kula-ctl status --json --wait={TIMEOUT}"))["nodes"]))
             await_no_alarm(
-                lambda: terminal.in_shell("kula-ctl status --json")[1],
-                [IN_MEMORY])
+                lambda: terminal.in_shell("kula-ctl status --json")[1])
 
         def use(server):
             terminal.wrap(server, f'set -- {PATIENCE} --bind 127.0.0.1 "$@"')

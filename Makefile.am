@@ -261,14 +261,14 @@ check-sanitize: sanitize-programs
 	    $(sanitize_programs) $(sanitize_scripts) \
 	    $(filter tests/system/%,$(check_scripts))
 
-# For a build with CC=clang, --enable-coverage and --enable-checked. Counting
+# For a build with CC=clang-22, --enable-coverage and --enable-checked. Counting
 # makes the programs several times slower, so this runs the first gate's tests,
 # and a failed one does not prevent the report.
 coverage:
 	@rm -rf counts && mkdir counts
 	-@KULA_QUICK=1 $(MAKE) --no-print-directory check-unsanitized
-	@llvm-profdata merge -sparse -o counts/all.profdata counts/*.profraw
-	@llvm-cov report -instr-profile counts/all.profdata \
+	@llvm-profdata-22 merge -sparse -o counts/all.profdata counts/*.profraw
+	@llvm-cov-22 report -instr-profile counts/all.profdata \
 	    -show-region-summary=false -show-branch-summary=false \
 	    src/kula-server -object src/kula-ctl $(top_srcdir)/src
 

@@ -48,8 +48,12 @@ AS_IF([test "x$enable_sanitize" = xyes],
 dnl ---- compiler and tools ------------------------------------------------
 : ${CFLAGS="-O3 -g"}
 AC_PROG_CC
-AS_IF([test "x$ac_cv_prog_cc_c11" = xno],
-  [AC_MSG_ERROR([a C11 compiler is needed])])
+AC_MSG_CHECKING([whether $CC is recent enough])
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
+#if __GNUC__ < 16 && __clang_major__ < 22
+#error too old
+#endif]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
+  AC_MSG_ERROR([GCC 16 or clang 22 is needed; name it with CC=, or put it in PATH])])
 AM_PROG_AR
 AC_PROG_RANLIB
 AC_SUBST([ARFLAGS], [cr])
@@ -60,14 +64,16 @@ PKG_PROG_PKG_CONFIG([0.29])
 AS_IF([test -z "$PKG_CONFIG"], [AC_MSG_ERROR([pkg-config is needed])])
 
 dnl ---- flags, each tried -------------------------------------------------
-KULA_BASE_CFLAGS="-std=c11 -pthread"
+KULA_BASE_CFLAGS="-std=c23 -pthread"
+dnl The source clears unions with {0}. Without the flag, GCC clears only their
+dnl first member. clang always clears all bytes.
 KULA_TRY_FLAGS([KULA_BASE_CFLAGS], [
-  -fno-common "-fmacro-prefix-map=$srcdir/="])
+  -fzero-init-padding-bits=unions -fno-common "-fmacro-prefix-map=$srcdir/="])
 
 KULA_TRY_FLAGS([WARN_TEST], [
   -Wall -Wextra -Wpedantic -Wstrict-prototypes -Wold-style-definition
   -Wpointer-arith -Wundef -Wformat=2 -Wimplicit-fallthrough])
-dnl Integer constants are enums here. clang 19's -Wconversion would reject them
+dnl Integer constants are enums here. clang's -Wconversion would reject them
 dnl in floating-point arithmetic.
 KULA_TRY_FLAGS([WARN_STRICT], [
   -Wshadow -Wconversion -Wmissing-prototypes -Wcast-qual -Wwrite-strings -Wvla
@@ -82,7 +88,7 @@ AS_IF([test "x$enable_fuzz" = xyes], [
   AS_IF([test "x$sanitize" = xno], [sanitize=address,undefined])
   KULA_TRY_FLAGS([FUZZ_CFLAGS], [-fsanitize=fuzzer-no-link])
   AS_IF([test -z "$FUZZ_CFLAGS"],
-    [AC_MSG_ERROR([--enable-fuzz needs clang with libFuzzer (CC=clang)])])
+    [AC_MSG_ERROR([--enable-fuzz needs clang with libFuzzer (CC=clang-22)])])
   KULA_BASE_CFLAGS="$KULA_BASE_CFLAGS $FUZZ_CFLAGS"
 ])
 

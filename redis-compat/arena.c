@@ -20,7 +20,7 @@ struct arena {
     struct block *first;
 };
 
-_Noreturn void
+[[noreturn]] void
 die(const char *format, ...)
 {
     va_list args;

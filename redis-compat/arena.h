@@ -7,7 +7,6 @@
 #ifndef REDIS_COMPAT_ARENA_H
 #define REDIS_COMPAT_ARENA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -56,7 +55,7 @@ uint64_t chance_next(struct chance *chance);
 uint64_t chance_below(struct chance *chance, uint64_t limit); /* limit > 0 */
 bool chance_percent(struct chance *chance, uint32_t percent);
 
-_Noreturn void die(const char *format, ...)
+[[noreturn]] void die(const char *format, ...)
     __attribute__((format(printf, 1, 2)));
 
 #endif

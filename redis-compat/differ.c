@@ -347,7 +347,7 @@ summary(struct differ *differ)
     return failed == 0 ? 0 : 1;
 }
 
-_Noreturn static void
+[[noreturn]] static void
 usage(int code)
 {
     fputs(

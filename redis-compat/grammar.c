@@ -61,7 +61,7 @@ static const char *const mode_names[MODE_COUNT] = {
     [MODE_SHAPE] = "shape", [MODE_STREAM] = "stream",
 };
 
-_Noreturn static void
+[[noreturn]] static void
 wrong(const struct reader *reader, const char *why)
 {
     die("%s:%d: %s", reader->file, reader->line, why);

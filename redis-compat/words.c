@@ -492,7 +492,7 @@ draw_all_keys(struct word *out)
     return count;
 }
 
-_Static_assert(COUNT_OF(keys) + COUNT_OF(junk) <= WORDS_MAX, "fit");
+static_assert(COUNT_OF(keys) + COUNT_OF(junk) <= WORDS_MAX, "fit");
 
 uint32_t
 words_draw(uint32_t index, struct arena *arena, struct chance *chance,

@@ -2,7 +2,6 @@
  * hiredis.c - smoke test with hiredis: hiredis HOST PORT [handshake].
  */
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,6 @@
 #ifndef BASE_BASE_H
 #define BASE_BASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 enum { ROOM_LEAST = 64 };
@@ -22,7 +23,7 @@ buf_reserve(struct buf *buf, size_t more)
     char *data;
 
     if (buf->room - buf->used >= more) return ERR_OK;
-    if (__builtin_add_overflow(buf->used, more, &want)) return ERR_MEMORY;
+    if (ckd_add(&want, buf->used, more)) return ERR_MEMORY;
     room = buf->room + buf->room / 2;
     if (room < ROOM_LEAST) room = ROOM_LEAST;
     if (room < want) room = want;

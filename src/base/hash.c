@@ -5,8 +5,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-_Static_assert(HASH_SECRET_BYTES >= XXH3_SECRET_SIZE_MIN,
-               "the secret must be long enough for XXH3");
+static_assert(HASH_SECRET_BYTES >= XXH3_SECRET_SIZE_MIN,
+              "the secret must be long enough for XXH3");
 
 void
 hash_key_init(struct hash_key *key, const uint8_t seed[32])

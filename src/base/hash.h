@@ -13,7 +13,7 @@
 enum { HASH_SECRET_BYTES = 192 };
 
 struct hash_key {
-    _Alignas(64) uint8_t secret[HASH_SECRET_BYTES];
+    alignas(64) uint8_t secret[HASH_SECRET_BYTES];
 };
 
 /* Expands 32 random bytes (the ring's hash key, as kept on disk). */

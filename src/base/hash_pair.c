@@ -33,7 +33,7 @@ struct hash_stream {
 struct hash_stream *
 hash_stream_new(void)
 {
-    const size_t align = _Alignof(struct hash_stream);
+    const size_t align = alignof(struct hash_stream);
     char *block = mem_must(sizeof(struct hash_stream) + align);
     struct hash_stream *stream = (void *)(block + -(uintptr_t)block % align);
 

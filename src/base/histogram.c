@@ -8,7 +8,7 @@
 
 enum { SUB_COUNT = 1 << HISTOGRAM_SUB_BITS };
 
-_Static_assert(SUB_COUNT == 16, "HISTOGRAM_BUCKETS counts 16 per power");
+static_assert(SUB_COUNT == 16, "HISTOGRAM_BUCKETS counts 16 per power");
 
 uint32_t
 histogram_bucket(uint64_t value)

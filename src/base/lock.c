@@ -9,8 +9,8 @@
 
 enum { SPINS = 200 }; /* about a microsecond: longer than a critical section */
 
-_Thread_local bool lock_has_slept;
-_Thread_local struct lock_order lock_order;
+thread_local bool lock_has_slept;
+thread_local struct lock_order lock_order;
 void (*lock_scheduler)(const struct lock *awaited, bool may_give_up);
 
 static void

@@ -15,7 +15,7 @@ struct lock {
 };
 
 /* Set when this thread sleeps for a lock; cleared by command/clock.h. */
-extern _Thread_local bool lock_has_slept;
+extern thread_local bool lock_has_slept;
 
 /* Set only by the simulator, whose threads are fibers. It runs other threads,
  * and returns. `awaited` is NULL if the caller could go on at once. A caller

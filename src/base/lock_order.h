@@ -43,7 +43,7 @@ struct lock_order {
     bool needs_room;  /* see store_visit_slot() */
 };
 
-extern _Thread_local struct lock_order lock_order;
+extern thread_local struct lock_order lock_order;
 
 static inline bool
 lock_order_allows_slots(void)

@@ -9,6 +9,7 @@
 #include "base/fiber.h"
 
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,16 +28,16 @@ enum {
 };
 
 struct counter {
-    _Alignas(64) _Atomic int64_t bytes;
+    alignas(64) _Atomic int64_t bytes;
     _Atomic int64_t blocks;
 };
 
 static struct counter counters[COUNTERS_MAX];
 static _Atomic uint32_t counter_next;
-static _Thread_local struct counter *mine;
+static thread_local struct counter *mine;
 /* A sum that is known at all times, so that no peak goes unseen. */
 static _Atomic int64_t rough_bytes, rough_peak;
-static _Thread_local int64_t unreported_bytes;
+static thread_local int64_t unreported_bytes;
 static _Atomic int64_t unused_region_bytes;
 static mem_fault *_Atomic fault_hook;
 
@@ -176,7 +177,7 @@ mem_must_array(void *old, size_t number, size_t size)
     size_t total;
     void *block;
 
-    if (__builtin_mul_overflow(number, size, &total)) out_of_memory(SIZE_MAX);
+    if (ckd_mul(&total, number, size)) out_of_memory(SIZE_MAX);
     block = resize(old, total > 0 ? total : 1);
     if (block == NULL) out_of_memory(total);
     return block;

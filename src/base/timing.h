@@ -76,52 +76,53 @@ enum {
     READINESS_RECONNECT_MS = 4000, /* early clients wait so long for a start */
 };
 
-_Static_assert(LINK_PING_MS + LOOP_TICK_MS < LINK_SILENT_MS,
-               "a ping that leaves a tick late must have time for its answer");
-_Static_assert(BUS_CHECK_MS < BUS_STALL_MS && BUS_STALL_MS < LINK_SILENT_MS,
-               "a worker must not blame a peer for its own pause");
-_Static_assert(2 * BUSY_ROUND_MS < LINK_SILENT_MS,
-               "a node that runs a long command must not look silent");
-_Static_assert(LINK_IDLE_PING_MS + LINK_SILENT_MS < BUS_DEAD_MS,
-               "a peer is routed around before its link is closed");
-_Static_assert(LINK_SILENT_MS == DEFAULT_QUORUM_TIMEOUT_MS * 2 / 5 &&
-                   LINK_SILENT_MS == DEFAULT_NODE_TIMEOUT_MS * 2 / 15,
-               "bus_check.c scales the silence with both timeouts");
-_Static_assert(LINK_SILENT_MS + ACTING_AFTER_MS < DEFAULT_QUORUM_TIMEOUT_MS,
-               "a command outlasts the failover of its primary");
-_Static_assert(ABANDONED_AFTER_MS == LINK_SILENT_MS,
-               "Sentinel's clients leave a node once it is silent");
-_Static_assert(BUS_DEAD_MS + BUS_BACKOFF_MAX_MS <= DEFAULT_SLOPPY_AFTER_MS,
-               "a dead link is redialled before a set forks");
-_Static_assert(2 * MEMBER_GOSSIP_MS < DEFAULT_NODE_TIMEOUT_MS,
-               "one lost heartbeat raises no suspicion");
-_Static_assert(LOOP_TICK_MS + DETECTOR_LATE_MS + MEMBER_GOSSIP_MS <
-                   DEFAULT_NODE_TIMEOUT_MS,
-               "a pause that the detector overlooks raises no suspicion");
-_Static_assert(CLAIM_ROUND_MS < CLAIM_PENDING_MS,
-               "a voter keeps its promise while the grant counts");
-_Static_assert(
-    DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS > REPAIR_PATIENCE_TICKS &&
-        DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS > SET_BEHIND_TICKS &&
-        DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS > FEEDER_STALL_TICKS &&
-        DEFAULT_QUORUM_TIMEOUT_MS > SEAL_WAIT_MS,
-    "a set stops waiting before its commands time out");
-_Static_assert(LEASE_TICK_MS < DEFAULT_READ_LEASE_MS &&
-                   DEFAULT_READ_LEASE_MS <= RSET_LEASE_MAX_MS,
-               "the default lease is valid, and spans several checks");
-_Static_assert(RSET_LEASE_MAX_MS * 9 / 8 < ACTING_AFTER_MS,
-               "provisional writes do not wait for lease holders");
-_Static_assert(HANDOFF_SILENT_MS <= HANDOFF_ANSWER_MS,
-               "an answer is kept for as long as its sender waits");
-_Static_assert(
-    2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS && FEED_SILENCE_MS < FEED_LEASE_MS,
-    "a feed survives a lost heartbeat, and is silent before it ends");
-_Static_assert(2 * FEED_HEARTBEAT_MS < FEED_TRUST_MS &&
-                   FEED_TRUST_MS + 2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS,
-               "a sender doubts a feed before SUBSCRIBE stops waiting for it");
-_Static_assert(CHECKPOINT_MUTE_MS < DEFAULT_SLOPPY_AFTER_MS,
-               "the other owners replace a stuck disk before a set forks");
-_Static_assert(CEILING_AHEAD_MS < READINESS_RECONNECT_MS,
-               "early clients outlast the wait for the clock after a crash");
+static_assert(LINK_PING_MS + LOOP_TICK_MS < LINK_SILENT_MS,
+              "a ping that leaves a tick late must have time for its answer");
+static_assert(BUS_CHECK_MS < BUS_STALL_MS && BUS_STALL_MS < LINK_SILENT_MS,
+              "a worker must not blame a peer for its own pause");
+static_assert(2 * BUSY_ROUND_MS < LINK_SILENT_MS,
+              "a node that runs a long command must not look silent");
+static_assert(LINK_IDLE_PING_MS + LINK_SILENT_MS < BUS_DEAD_MS,
+              "a peer is routed around before its link is closed");
+static_assert(LINK_SILENT_MS == DEFAULT_QUORUM_TIMEOUT_MS * 2 / 5 &&
+                  LINK_SILENT_MS == DEFAULT_NODE_TIMEOUT_MS * 2 / 15,
+              "bus_check.c scales the silence with both timeouts");
+static_assert(LINK_SILENT_MS + ACTING_AFTER_MS < DEFAULT_QUORUM_TIMEOUT_MS,
+              "a command outlasts the failover of its primary");
+static_assert(ABANDONED_AFTER_MS == LINK_SILENT_MS,
+              "Sentinel's clients leave a node once it is silent");
+static_assert(BUS_DEAD_MS + BUS_BACKOFF_MAX_MS <= DEFAULT_SLOPPY_AFTER_MS,
+              "a dead link is redialled before a set forks");
+static_assert(2 * MEMBER_GOSSIP_MS < DEFAULT_NODE_TIMEOUT_MS,
+              "one lost heartbeat raises no suspicion");
+static_assert(LOOP_TICK_MS + DETECTOR_LATE_MS + MEMBER_GOSSIP_MS <
+                  DEFAULT_NODE_TIMEOUT_MS,
+              "a pause that the detector overlooks raises no suspicion");
+static_assert(CLAIM_ROUND_MS < CLAIM_PENDING_MS,
+              "a voter keeps its promise while the grant counts");
+static_assert(DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS >
+                      REPAIR_PATIENCE_TICKS &&
+                  DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS > SET_BEHIND_TICKS &&
+                  DEFAULT_QUORUM_TIMEOUT_MS / LOOP_TICK_MS >
+                      FEEDER_STALL_TICKS &&
+                  DEFAULT_QUORUM_TIMEOUT_MS > SEAL_WAIT_MS,
+              "a set stops waiting before its commands time out");
+static_assert(LEASE_TICK_MS < DEFAULT_READ_LEASE_MS &&
+                  DEFAULT_READ_LEASE_MS <= RSET_LEASE_MAX_MS,
+              "the default lease is valid, and spans several checks");
+static_assert(RSET_LEASE_MAX_MS * 9 / 8 < ACTING_AFTER_MS,
+              "provisional writes do not wait for lease holders");
+static_assert(HANDOFF_SILENT_MS <= HANDOFF_ANSWER_MS,
+              "an answer is kept for as long as its sender waits");
+static_assert(2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS &&
+                  FEED_SILENCE_MS < FEED_LEASE_MS,
+              "a feed survives a lost heartbeat, and is silent before it ends");
+static_assert(2 * FEED_HEARTBEAT_MS < FEED_TRUST_MS &&
+                  FEED_TRUST_MS + 2 * FEED_HEARTBEAT_MS < FEED_SILENCE_MS,
+              "a sender doubts a feed before SUBSCRIBE stops waiting for it");
+static_assert(CHECKPOINT_MUTE_MS < DEFAULT_SLOPPY_AFTER_MS,
+              "the other owners replace a stuck disk before a set forks");
+static_assert(CEILING_AHEAD_MS < READINESS_RECONNECT_MS,
+              "early clients outlast the wait for the clock after a crash");
 
 #endif

@@ -34,8 +34,7 @@
  * keys, and a node with link_keys also the one with addresses. */
 enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS, VERSION_ENDS };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
-_Static_assert((int)KEY_COUNT == SECRETS_COUNT,
-               "secrets take the keys' places");
+static_assert((int)KEY_COUNT == SECRETS_COUNT, "secrets take the keys' places");
 enum role { ROLE_CALLER = 1, ROLE_ANSWERER = 2 };
 
 static const char proof_label[] = "kula bus";

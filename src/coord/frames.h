@@ -34,16 +34,15 @@ enum request_flag {
 /* Two more bits of the flags hold the connection's enum quorum_scope.  */
 enum { REQUEST_SCOPE_SHIFT = 5, REQUEST_SCOPE_MASK = 3 };
 
-_Static_assert(REQUEST_NO_TOUCH + REQUEST_SLOPPY + REQUEST_STRICT +
-                           REQUEST_LFU + REQUEST_USER ==
-                       (1 << REQUEST_SCOPE_SHIFT) - 1 &&
-                   (REQUEST_NO_TOUCH | REQUEST_SLOPPY | REQUEST_STRICT |
-                    REQUEST_LFU | REQUEST_USER) ==
-                       (1 << REQUEST_SCOPE_SHIFT) - 1,
-               "each flag needs a bit of its own below the scope");
-_Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <
-                   REQUEST_IMPORT_SOURCE,
-               "the scope ends below the last flag");
+static_assert(REQUEST_NO_TOUCH + REQUEST_SLOPPY + REQUEST_STRICT + REQUEST_LFU +
+                          REQUEST_USER ==
+                      (1 << REQUEST_SCOPE_SHIFT) - 1 &&
+                  (REQUEST_NO_TOUCH | REQUEST_SLOPPY | REQUEST_STRICT |
+                   REQUEST_LFU | REQUEST_USER) ==
+                      (1 << REQUEST_SCOPE_SHIFT) - 1,
+              "each flag needs a bit of its own below the scope");
+static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT < REQUEST_IMPORT_SOURCE,
+              "the scope ends below the last flag");
 
 enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1 */
 /* A read has no use for W. With this one, a listing of keys passes holds,

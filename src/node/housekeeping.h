@@ -4,8 +4,6 @@
 #ifndef NODE_HOUSEKEEPING_H
 #define NODE_HOUSEKEEPING_H
 
-#include <stdbool.h>
-
 struct worker;
 
 /* Check a tenth of the sessions for timeouts, output limits and idle memory. */

@@ -15,7 +15,7 @@ worker_of_call(const struct cmd_call *call)
     return &node->workers[call->env->worker];
 }
 
-_Static_assert(offsetof(struct session, client) == 0, "see session_of_call");
+static_assert(offsetof(struct session, client) == 0, "see session_of_call");
 
 struct session *
 session_of_call(const struct cmd_call *call)

@@ -15,7 +15,7 @@
 #include "base/hash.h"
 #include "ring/slot.h"
 
-_Static_assert(KEY_RULES_MAX <= 256 && KEY_RULE_BYTES <= 255, "see uint8_t");
+static_assert(KEY_RULES_MAX <= 256 && KEY_RULE_BYTES <= 255, "see uint8_t");
 
 bool
 key_rule_is_pattern(struct bytes prefix)

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 
-_Static_assert(SLOT_COUNT <= 1 << RING_SET_INDEX_BITS, "a set for each slot");
+static_assert(SLOT_COUNT <= 1 << RING_SET_INDEX_BITS, "a set for each slot");
 
 struct ring_sets *
 set_table_new(uint32_t slot_count, uint32_t count)

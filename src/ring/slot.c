@@ -7,7 +7,7 @@
 
 #include "ring/crc16.h"
 
-_Static_assert((SLOT_COUNT & (SLOT_COUNT - 1)) == 0, "slots are a bit mask");
+static_assert((SLOT_COUNT & (SLOT_COUNT - 1)) == 0, "slots are a bit mask");
 
 uint16_t
 slot_crc16(struct bytes data)

@@ -19,7 +19,7 @@ enum {
     BOUND_LOG_RECOVERY_MS = LOG_REST_MS + LOG_RETRY_MS,
 };
 
-_Static_assert((int)BOUND_MINORITY_MS < (int)DEFAULT_SLOPPY_AFTER_MS,
-               "a minority stops before the other side takes sloppy writes");
+static_assert((int)BOUND_MINORITY_MS < (int)DEFAULT_SLOPPY_AFTER_MS,
+              "a minority stops before the other side takes sloppy writes");
 
 #endif

@@ -19,7 +19,7 @@
 enum { ORDER_LESS = 1, ORDER_EQUAL = 2, ORDER_GREATER = 4, ORDER_NAN = 8 };
 
 /* The operands of the last false comparison, until an assertion ends. */
-static _Thread_local char assertion_values[1024];
+static thread_local char assertion_values[1024];
 
 static inline bool
 assertion_numbers(long double a, long double b, int wanted)
@@ -67,16 +67,7 @@ assertion_report(const char *file, unsigned line, const char *condition,
         .message = text, .file = file, .line = line});
 }
 
-_Static_assert(__LDBL_MANT_DIG__ >= 64, "a long double holds any integer");
-
-/* C11 has no optional macro arguments, but a system header may use them. */
-#pragma GCC system_header
-#ifdef __clang__
-#pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
-#if __has_warning("-Wc23-extensions")
-#pragma clang diagnostic ignored "-Wc23-extensions"
-#endif
-#endif
+static_assert(__LDBL_MANT_DIG__ >= 64, "a long double holds any integer");
 
 /* clang-format off */
 #define ASSERTION(then, text, condition, ...) do { \

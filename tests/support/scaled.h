@@ -6,7 +6,6 @@
 #ifndef SUPPORT_SCALED_H
 #define SUPPORT_SCALED_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

@@ -54,7 +54,9 @@ def build(commit, target):
                     + " or KULA_PREVIOUS_SERVER" * (commit == LATEST))
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
                     ["./configure", "--disable-lto",
-                     "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
+                     "--disable-dependency-tracking",
+                     # The flag that configure.ac explains; releases lack it.
+                     "CFLAGS=-O0 -pipe -fzero-init-padding-bits=unions"],
                     ["make", f"-j{jobs}", "src/kula-server",
                      "src/kula-ctl"]):
         result = run(*command, cwd=top, env=environment,

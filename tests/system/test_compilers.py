@@ -20,7 +20,7 @@ def test_a_current_clang_gives_no_warning():
     assert "-Wconversion" in warnings
     headers = run("pkg-config", "--cflags", "lua5.1", "liblzf").stdout.split()
     done = run(f"clang-{CLANG}", "--no-default-config", "--sysroot=/",
-               "-fsyntax-only", "-std=c11", "-D_GNU_SOURCE", "-DKULA_JEMALLOC",
+               "-fsyntax-only", "-std=c23", "-D_GNU_SOURCE", "-DKULA_JEMALLOC",
                '-DKULA_VERSION="0"', "-Isrc", *headers,
                *warnings, "-Wno-unknown-warning-option",
                *sorted(TOP.glob("src/**/*.c")), cwd=TOP, env={"PATH": path},

@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-static _Thread_local int is_worker;
+static thread_local int is_worker;
 
 int
 io_uring_queue_init(unsigned depth, void *ring, unsigned flags)

@@ -6,8 +6,6 @@
 #ifndef CLUSTER_DIAGNOSIS_MATCHER_H
 #define CLUSTER_DIAGNOSIS_MATCHER_H
 
-#include <stdbool.h>
-
 /* These take the error of a connection, which may quote OpenSSL. */
 bool matcher_blames_certificate(const char *error);
 bool matcher_is_expiry(const char *error);

@@ -12,6 +12,7 @@
 #include "redis/command/supply.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 struct refusal {
     struct store_key key;
@@ -203,7 +204,7 @@ cmd_timeout_arg(struct cmd_call *call, uint32_t at, int64_t *timeout_ms)
     int64_t whole;
 
     if (number_parse_int(call->args[at], &whole) &&
-        !__builtin_mul_overflow(whole, 1000, timeout_ms))
+        !ckd_mul(timeout_ms, whole, 1000))
         return cmd_timeout_check(call, *timeout_ms);
     if (!number_parse_float(call->args[at], &ms)) {
         return arguments_fail(call,

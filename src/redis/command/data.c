@@ -11,6 +11,8 @@
 #include "redis/command/key_locks.h"
 #include "redis/command/txn/nest.h"
 
+#include <stdckdint.h>
+
 enum { SCRATCH_KEPT = 1024 * 1024 /* bytes a scratch buffer may keep */ };
 
 void
@@ -164,7 +166,7 @@ data_expiry_arg(struct cmd_call *call, struct bytes arg, enum data_expiry kind,
         return false;
     }
     if (is_seconds) value *= 1000;
-    if (is_relative && __builtin_add_overflow(value, call->wall_ms, &value)) {
+    if (is_relative && ckd_add(&value, value, call->wall_ms)) {
         data_bad_expire_time(call);
         return false;
     }

@@ -170,12 +170,12 @@ take_count(uint8_t *to, struct bytes word, const char *name,
     return true;
 }
 
-_Static_assert(MODE_SLOPPY == 1 && MODE_STRICT == 2 &&
-                   PREFIX_CONFLICT_LWW == 1 && PREFIX_CONFLICT_SIBLINGS == 2 &&
-                   PREFIX_COMPRESSION_YES == 1 && PREFIX_COMPRESSION_NO == 2 &&
-                   PREFIX_CONDITIONAL_SAFE == 1 &&
-                   PREFIX_CONDITIONAL_AVAILABLE == 2,
-               "take_word() numbers its words");
+static_assert(MODE_SLOPPY == 1 && MODE_STRICT == 2 &&
+                  PREFIX_CONFLICT_LWW == 1 && PREFIX_CONFLICT_SIBLINGS == 2 &&
+                  PREFIX_COMPRESSION_YES == 1 && PREFIX_COMPRESSION_NO == 2 &&
+                  PREFIX_CONDITIONAL_SAFE == 1 &&
+                  PREFIX_CONDITIONAL_AVAILABLE == 2,
+              "take_word() numbers its words");
 
 /* One of two words: 1 or 2. */
 static bool

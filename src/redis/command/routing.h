@@ -15,8 +15,6 @@
 #ifndef REDIS_COMMAND_ROUTING_H
 #define REDIS_COMMAND_ROUTING_H
 
-#include <stdbool.h>
-
 enum cmd_route {
     CMD_ROUTE_BY_KEYS, /* the default; see above */
     /* One part per node. The arguments must be groups of key_step words that

@@ -19,7 +19,7 @@
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
 
-_Static_assert(CMD_SPECS_MAX * 2 <= NAMES_SIZE, "names stay sparse");
+static_assert(CMD_SPECS_MAX * 2 <= NAMES_SIZE, "names stay sparse");
 
 struct folded {
     uint64_t first, last;

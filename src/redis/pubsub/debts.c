@@ -12,7 +12,7 @@
  */
 #include "redis/pubsub/hub_state.h"
 
-_Static_assert(HUB_DEBTS_BYTES * 8 == RING_NUMBERS, "a bit for each number");
+static_assert(HUB_DEBTS_BYTES * 8 == RING_NUMBERS, "a bit for each number");
 
 enum { POLL_MS = 2 /* the thread that saves wakes no worker */ };
 

@@ -68,7 +68,7 @@ gather_arguments(lua_State *lua, struct bytes **gathered)
     struct vm *vm = vm_of(lua);
     struct run *run = vm->job.self;
     size_t count = (size_t)lua_gettop(lua), i;
-    size_t padding = -vm->scratch.used % _Alignof(struct bytes);
+    size_t padding = -vm->scratch.used % alignof(struct bytes);
     size_t list_bytes = count * sizeof(struct bytes);
     char *room, *digits;
     struct bytes *args;

@@ -156,7 +156,7 @@ scripts_init(struct cmd_shared *shared, struct catalog *catalog)
     chain_init(&scripts->busy);
     scripts->catalog = catalog;
     scripts->worker_count = shared->worker_count;
-    scripts->workers = mem_try_aligned(bytes, _Alignof(struct script_worker));
+    scripts->workers = mem_try_aligned(bytes, alignof(struct script_worker));
     ASSERT(scripts->workers != NULL);
     memset(scripts->workers, 0, bytes);
     shared->scripts = scripts;

@@ -24,7 +24,7 @@ struct interpreter {
 
 /* One worker's share. */
 struct script_worker {
-    _Alignas(64) struct interpreter *idle; /* most recently used first */
+    alignas(64) struct interpreter *idle; /* most recently used first */
     size_t lua_bytes;
     _Atomic uint64_t published_lua_bytes;
     struct function_index functions;

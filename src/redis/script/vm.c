@@ -419,5 +419,5 @@ vm_error(lua_State *lua, const char *format, ...)
     (void)vsnprintf(message, sizeof(message), format, arguments);
     va_end(arguments);
     (void)luaL_error(lua, "%s", message);
-    __builtin_unreachable();
+    unreachable();
 }

@@ -28,8 +28,8 @@ enum {
     POSTING_COST = 3,
 };
 
-_Static_assert(1 << (32 - PLACE_SHIFT) == GROUP_BLOCKS * BLOCK_ROWS_MAX,
-               "a place fits a posting");
+static_assert(1 << (32 - PLACE_SHIFT) == GROUP_BLOCKS * BLOCK_ROWS_MAX,
+              "a place fits a posting");
 
 struct __attribute__((packed, aligned(4))) list_head {
     uint64_t key; /* an entry without its count */

@@ -176,10 +176,10 @@ struct log {
     bool is_closing, is_discarded;
     struct log_stats stats;
 
-    _Alignas(64) _Atomic uint64_t published; /* log_position */
-    _Atomic uint64_t synced;                 /* log_synced */
-    _Atomic bool has_lost;                   /* log_has_lost */
-    _Atomic uint64_t failed_at;              /* log_failed_at */
+    alignas(64) _Atomic uint64_t published; /* log_position */
+    _Atomic uint64_t synced;                /* log_synced */
+    _Atomic bool has_lost;                  /* log_has_lost */
+    _Atomic uint64_t failed_at;             /* log_failed_at */
     _Atomic uint32_t policy;
     _Atomic int error;
     _Atomic bool is_refusing, wants_thread, makes_room;

@@ -5,7 +5,6 @@
 #ifndef STORAGE_OBJECT_COLD_HEAD_H
 #define STORAGE_OBJECT_COLD_HEAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cold_head {

@@ -36,7 +36,7 @@ struct dictionary {
 
 /* Working memory of about 200 KB, allocated at its first use. */
 struct coder {
-    _Alignas(64) struct lock lock;
+    alignas(64) struct lock lock;
     ZSTD_CCtx *encoder;
     ZSTD_DCtx *decoder;
 };
@@ -138,7 +138,7 @@ dictionary_free(struct dictionary *dictionary)
 static struct coder *
 take_coder(struct dictionaries *all)
 {
-    static _Thread_local uint32_t last;
+    static thread_local uint32_t last;
 
     for (uint32_t i = 0; i < CODERS; i++, last = (last + 1) % CODERS) {
         if (lock_try(&all->coders[last].lock)) return &all->coders[last];

@@ -47,10 +47,10 @@ struct heap_slab {
     char *first; /* cell 0 */
 };
 
-_Static_assert(sizeof(struct heap_slab) <= SLAB_HEADER, "slab header");
+static_assert(sizeof(struct heap_slab) <= SLAB_HEADER, "slab header");
 
 struct class_state {
-    _Alignas(64) struct lock lock;
+    alignas(64) struct lock lock;
     struct heap_slab *open;      /* ring of slabs with free cells */
     struct heap_slab *evacuated; /* ring of draining slabs of blocks */
     uint64_t slabs, used;        /* draining ones included */
@@ -75,12 +75,12 @@ struct chunk {
 
 /* Cells that one of the threads which fill the heap has taken in advance. */
 struct stock {
-    _Alignas(64) struct free_cell *cells[CLASS_COUNT];
+    alignas(64) struct free_cell *cells[CLASS_COUNT];
 };
 
 struct heap {
     struct class_state classes[ALL_CLASSES];
-    _Alignas(64) struct lock lock; /* chunks */
+    alignas(64) struct lock lock; /* chunks */
     struct region *regions;
     struct chunk *chunks; /* of all regions */
     uint64_t *has_idle;   /* a bit for each chunk whose idle_mask is not 0 */

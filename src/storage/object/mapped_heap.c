@@ -16,8 +16,8 @@ enum {
     PATIENCE = 4096, /* cells refused before the disk is asked again */
 };
 
-_Static_assert(MAPPED_HEAP_GROWTH % RUN_BYTES == 0,
-               "a run is usable as a whole");
+static_assert(MAPPED_HEAP_GROWTH % RUN_BYTES == 0,
+              "a run is usable as a whole");
 
 struct size {
     char *at, *end; /* what is left of its run */

@@ -105,7 +105,7 @@ struct object {
     char rest[];
 };
 
-_Static_assert(sizeof(struct object) == 16, "objects start with 16 bytes");
+static_assert(sizeof(struct object) == 16, "objects start with 16 bytes");
 
 static inline enum object_form
 object_form(const struct object *object)

@@ -76,7 +76,7 @@ enum { DISK_TIER_BUFFER_BYTES = 16 * 1024 };
 
 /* Storage for a temporary object that has a value but no key. */
 struct disk_tier_buffer {
-    _Alignas(struct object) char head[sizeof(struct object)];
+    alignas(struct object) char head[sizeof(struct object)];
     uint32_t key_bytes, value_bytes; /* the lengths of a wide object */
     char value[DISK_TIER_BUFFER_BYTES];
 };

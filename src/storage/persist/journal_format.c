@@ -13,7 +13,7 @@ static const char *const names[] = {
     [JOURNAL_CHANGE] = "change",   [JOURNAL_PIECE] = "piece",
 };
 
-_Static_assert(ARRAY_LEN(names) == JOURNAL_KINDS, "a name for each kind");
+static_assert(ARRAY_LEN(names) == JOURNAL_KINDS, "a name for each kind");
 
 const char *
 journal_kind_name(uint32_t kind)

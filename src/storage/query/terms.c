@@ -16,8 +16,8 @@ enum {
     STEM_WEIGHT_SHARE = 5,
 };
 
-_Static_assert(SCHEMA_FIELDS_MAX <= 1 << (TERMS_LOW_BITS - TERMS_COUNT_BITS),
-               "a field's number fits an entry");
+static_assert(SCHEMA_FIELDS_MAX <= 1 << (TERMS_LOW_BITS - TERMS_COUNT_BITS),
+              "a field's number fits an entry");
 
 struct term_slot {
     uint64_t entry; /* without its count */

@@ -167,9 +167,9 @@ sweep(struct store *store, int64_t elapsed_ms)
                   store->slot_count;
     uint32_t due = due_level(use->swept_ms / 1000, now_s), buckets = 0;
 
-    _Static_assert(LEVELS * MARKS == KEY_USE_CODES &&
-                       sizeof(use->aged) >= KEY_USE_CODES,
-                   "a byte per code");
+    static_assert(LEVELS * MARKS == KEY_USE_CODES &&
+                      sizeof(use->aged) >= KEY_USE_CODES,
+                  "a byte per code");
     use->credit += lap * elapsed_ms;
     if (use->credit > (int64_t)STEP_BUCKETS_MAX * BUCKET_CREDIT)
         use->credit = (int64_t)STEP_BUCKETS_MAX * BUCKET_CREDIT;

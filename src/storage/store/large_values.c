@@ -9,8 +9,8 @@
 #include "storage/store/reclaim.h"
 #include "storage/store/state.h"
 
-_Static_assert((int)LARGE_VALUE_BYTES > (int)HEAP_CELL_MAX,
-               "objects in slabs move, so they cannot be pinned");
+static_assert((int)LARGE_VALUE_BYTES > (int)HEAP_CELL_MAX,
+              "objects in slabs move, so they cannot be pinned");
 
 void
 large_values_pin(struct store *store, const struct object *object)

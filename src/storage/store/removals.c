@@ -20,7 +20,7 @@ enum {
     ITEM_RECORD = 0xffff,
 };
 
-_Static_assert(BUCKETS + 2 * SLOT_COUNT < ITEM_RECORD, "an index is a u16");
+static_assert(BUCKETS + 2 * SLOT_COUNT < ITEM_RECORD, "an index is a u16");
 
 struct removal {
     uint64_t id; /* the key's hash, with the slot in place of its low bits */

@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-_Static_assert(sizeof(struct slot) == 64, "a slot is a cache line");
+static_assert(sizeof(struct slot) == 64, "a slot is a cache line");
 
 static NOINLINE void
 lock_in_sets(struct store *store, uint32_t slot)

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-_Static_assert(TABLE_BUCKETS_MAX <= 65535 / 2, "homes fit 32 bits");
+static_assert(TABLE_BUCKETS_MAX <= 65535 / 2, "homes fit 32 bits");
 
 /* Bucket counts that waste nothing in an allocator whose classes are a
  * quarter apart. */

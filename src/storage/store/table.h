@@ -39,7 +39,7 @@ struct bucket {
     uint64_t entry[BUCKET_ENTRIES];
 };
 
-_Static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
+static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
 
 struct table {
     struct bucket *buckets; /* owned; NULL while empty */
@@ -144,7 +144,7 @@ enum {
     META_PASSED_MAX = 255, /* stays there: the count is lost */
 };
 
-_Static_assert(META_PASSED_SHIFT + 8 <= 64, "the fields fit the word");
+static_assert(META_PASSED_SHIFT + 8 <= 64, "the fields fit the word");
 
 static inline uint32_t
 place_heat(struct place place)

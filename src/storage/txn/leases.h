@@ -37,7 +37,7 @@ struct leases {
     _Atomic uint32_t held; /* by transactions */
     struct store *store;
     struct slot_queue *queues; /* owned; by slot, NULL until needed */
-    _Alignas(64) struct lock lock;
+    alignas(64) struct lock lock;
     _Atomic uint64_t tickets;
     _Atomic uint32_t walks;         /* see walks.h */
     _Atomic uint64_t ready_workers; /* bitmap: a waiter has become ready */

@@ -313,7 +313,7 @@ bit_of(struct probes probes, const struct bloom_layer *layer, uint32_t index)
     return (probes.first + index * probes.stride) % layer->bits;
 }
 
-_Static_assert((int)BLOOM_BATCH <= (int)TREE_PROBES_MAX, "a probe for each");
+static_assert((int)BLOOM_BATCH <= (int)TREE_PROBES_MAX, "a probe for each");
 
 /* Return those of the `wanted` items that the layer has; both are bit masks.
  * `start` is the offset of its bytes. The rounds take ever more probes of each

@@ -16,7 +16,7 @@ enum { LEAF_ENTRIES_MAX = 128 };
 /* The start of a leaf or a branch. A node with several references is
  * immutable. One with none is borrowed and is never freed. */
 struct tree_node {
-    _Alignas(8) _Atomic uint32_t refs;
+    alignas(8) _Atomic uint32_t refs;
     uint16_t count;
     uint8_t height; /* 0: a leaf */
 };

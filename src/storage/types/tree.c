@@ -334,7 +334,7 @@ narrow_span(struct span *span, uint32_t number)
     size_t count = branch->node.count, at = 0;
     uint32_t has_next, end;
 
-    _Static_assert(TREE_FANOUT < 32, "two steps leave eight children");
+    static_assert(TREE_FANOUT < 32, "two steps leave eight children");
     if (LIKELY(count >= 8)) {
         size_t half = count / 2 & -(count / 16);
 

@@ -2,7 +2,6 @@
 #ifndef STORAGE_VERSION_POSITION_H
 #define STORAGE_VERSION_POSITION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // No two primaries share a tenure (leader term), so a position names one entry

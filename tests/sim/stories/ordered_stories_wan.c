@@ -568,7 +568,7 @@ grow_heads(void *self)
 static void
 page_out(struct store *store, const struct store_key *key)
 {
-    static _Alignas(4096) char memory[MAPPED_HEAP_GROWTH];
+    static alignas(4096) char memory[MAPPED_HEAP_GROWTH];
     struct place place = lookup_key(store, key).place;
     struct object *object = place_object(place);
     size_t bytes = object_bytes(object);

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "sim/sim.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -126,7 +127,7 @@ run_incr(const struct model *model, struct model_entry *entry, int64_t delta,
         say(out, "-ERR value is not an integer or out of range\r\n");
         return;
     }
-    if (__builtin_add_overflow(value, delta, &value)) {
+    if (ckd_add(&value, value, delta)) {
         say(out, "-ERR increment or decrement would overflow\r\n");
         return;
     }

@@ -221,7 +221,7 @@ change_key(struct world *world, struct store_key *key)
         break;
     case 7:
         *key = store_key_in(store, key->slot, 1, key->name);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     default:
         if (world->setup.has_faults && chance(world, 4))
             store_limit(store, 1, POLICY_NOEVICTION); /* leaves it no row */

@@ -19,7 +19,7 @@ static const struct {
 
 CASE(object, stored_bits_give_type_encoding_and_location)
 {
-    _Alignas(struct object) char memory[64] = {0};
+    alignas(struct object) char memory[64] = {0};
     struct object *object = (struct object *)(void *)memory;
     const uint32_t size = 1000;
     size_t i;

@@ -28,7 +28,7 @@ edit_commit(struct collection_edit *edit, struct store *store)
 static inline void
 change_element(struct collection *collection, struct rng *rng, size_t most)
 {
-    static _Thread_local char data[4096];
+    static thread_local char data[4096];
     enum value_type type = collection->type;
     uint64_t count = collection_count(collection);
     uint8_t name = (uint8_t)rng_below(rng, 200);

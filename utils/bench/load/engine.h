@@ -14,7 +14,6 @@
 #include "routes.h"
 #include "wire.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

@@ -21,7 +21,7 @@
 #define SHORT_OFFSETS 65536u    /* fit the second-level cache */
 #define SHORT_BYTES 64u         /* shorter values are never compressed */
 
-_Static_assert(KEYS_COUNT_MAX < SCATTER_PRIME, "the prime divides no count");
+static_assert(KEYS_COUNT_MAX < SCATTER_PRIME, "the prime divides no count");
 
 static uint64_t
 random_next(struct keys *keys)

@@ -8,7 +8,6 @@
 #ifndef BENCH_KEYS_H
 #define BENCH_KEYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

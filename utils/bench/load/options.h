@@ -8,7 +8,6 @@
 #include "mix.h"
 #include "wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { OPTIONS_PORTS_MAX = 128 };

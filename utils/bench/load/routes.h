@@ -6,7 +6,6 @@
 
 #include "keys.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct routes;

@@ -8,7 +8,6 @@
 #ifndef BENCH_USAGE_H
 #define BENCH_USAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

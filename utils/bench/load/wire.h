@@ -10,7 +10,6 @@
 
 #include "keys.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 
 #include "network.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { MACHINE_CLIENT = 0, MACHINE_CORES = 65 };

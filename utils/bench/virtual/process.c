@@ -16,7 +16,7 @@ enum { CLOCK_COST = 20, CALLGRIND_SLOWDOWN = 100 };
 
 struct machine *process_machine;
 int process_core;
-_Thread_local bool process_is_loop;
+thread_local bool process_is_loop;
 
 static int (*libc_clock_gettime)(clockid_t, struct timespec *);
 static int (*libc_timedwait)(pthread_cond_t *, pthread_mutex_t *,

@@ -22,7 +22,7 @@
 /* These are global because the C library's functions take no context. */
 extern struct machine *process_machine;
 extern int process_core;
-extern _Thread_local bool process_is_loop; /* this thread takes the turns */
+extern thread_local bool process_is_loop; /* this thread takes the turns */
 
 /* Make the calling thread the server's loop, and wait for its first turn. */
 void process_join(void);
@@ -42,6 +42,6 @@ void process_wait(int64_t until);
 /* kula-load looks this up, and calls it around the measured requests. */
 void process_measure(bool is_on);
 
-_Noreturn void process_fail(const char *reason);
+[[noreturn]] void process_fail(const char *reason);
 
 #endif

@@ -74,7 +74,7 @@ set_status_has_same_flags(const struct set_status *a,
         SIZE = offsetof(struct set_status, awaited_rank) + 1 - FROM
     };
 
-    _Static_assert(SIZE == 2 * sizeof(enum set_role) + 13, "no padding");
+    static_assert(SIZE == 2 * sizeof(enum set_role) + 13, "no padding");
     return memcmp((const char *)a + FROM, (const char *)b + FROM, SIZE) == 0;
 }
 

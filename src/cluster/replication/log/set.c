@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "cluster/replication/log/pin.h"
 
-_Static_assert(RING_OWNERS_MAX <= 8, "a scope's groups are 8-bit masks");
+static_assert(RING_OWNERS_MAX <= 8, "a scope's groups are 8-bit masks");
 
 static void
 check_invariants(const struct rset *set)

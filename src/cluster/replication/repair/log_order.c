@@ -42,7 +42,7 @@ struct held_key {
     uint16_t bytes; /* 0: in memory, or too large to share a read */
 };
 
-_Static_assert(CHUNK_BYTES <= UINT16_MAX, "see held_key");
+static_assert(CHUNK_BYTES <= UINT16_MAX, "see held_key");
 
 struct segment {
     struct buf heap; /* struct held_key; only during its band */

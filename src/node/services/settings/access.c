@@ -81,7 +81,7 @@ access_set_bus_password(struct node *node)
 {
     struct link_keys *keys = &state_of(node)->keys;
 
-    _Static_assert(sizeof(keys->password) == USER_HASH_BYTES, "a hash");
+    static_assert(sizeof(keys->password) == USER_HASH_BYTES, "a hash");
     lock_take(&keys->lock);
     (void)requirepass_get(node_shared(node), keys->password);
     lock_drop(&keys->lock);

@@ -15,9 +15,9 @@
 
 enum { REVIEW_MS = 1000 };
 
-_Static_assert((int)PREFIX_BYTES_MAX == POLICY_PREFIX_BYTES_MAX &&
-                   (int)PREFIX_BYTES_MAX == POLICY_NAME_PREFIX_MAX,
-               "every valid prefix fits the table");
+static_assert((int)PREFIX_BYTES_MAX == POLICY_PREFIX_BYTES_MAX &&
+                  (int)PREFIX_BYTES_MAX == POLICY_NAME_PREFIX_MAX,
+              "every valid prefix fits the table");
 
 struct file_rules {
     _Atomic bool are_uneven; /* the members' files differ */

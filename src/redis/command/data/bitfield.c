@@ -9,6 +9,8 @@
 #include "redis/command/data.h"
 #include "redis/command/data/string_patch.h"
 
+#include <stdckdint.h>
+
 __extension__ typedef __int128 wide;
 
 enum overflow { OVERFLOW_WRAP, OVERFLOW_SAT, OVERFLOW_FAIL };
@@ -61,7 +63,7 @@ parse_offset(struct cmd_call *call, struct bytes text, struct field *field)
 
     if (!number_parse_int(bytes_of(text.data + skip, text.size - skip),
                           &offset) ||
-        __builtin_mul_overflow(offset, scale, &offset) || offset < 0 ||
+        ckd_mul(&offset, offset, scale) || offset < 0 ||
         (offset >> 3) >= data_max_bytes(call)) {
         reply_error(call->reply,
                     "ERR bit offset is not an integer or out of range");

@@ -16,6 +16,8 @@
 #include "storage/types/bloom.h"
 #include "storage/types/json/parse.h"
 
+#include <stdckdint.h>
+
 enum { PIECE_BYTES = 64 * 1024, FREQUENCY_MAX = 255 };
 
 /* ---- DUMP, KULA.DUMP ---- */
@@ -267,7 +269,7 @@ parse_expiry(struct cmd_call *call, bool is_absolute, int64_t *expire_ms)
     if (*expire_ms < 0)
         return arguments_fail(call, "ERR Invalid TTL value, must be >= 0");
     if (*expire_ms != 0 && !is_absolute &&
-        __builtin_add_overflow(*expire_ms, call->wall_ms, expire_ms))
+        ckd_add(expire_ms, *expire_ms, call->wall_ms))
         *expire_ms = INT64_MAX;
     return true;
 }

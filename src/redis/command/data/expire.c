@@ -5,6 +5,8 @@
 #include "redis/command/data.h"
 #include "storage/store/collections/collection_view.h"
 
+#include <stdckdint.h>
+
 enum expire_flag {
     EXPIRE_IF_NONE = 1 << 0,   /* NX */
     EXPIRE_IF_ANY = 1 << 1,    /* XX */
@@ -53,8 +55,8 @@ parse_time(struct cmd_call *call, enum data_expiry kind, int64_t *at_ms)
     bool is_relative = kind == DATA_EX || kind == DATA_PX;
 
     if (!cmd_int_arg(call, 2, at_ms)) return false;
-    if ((is_seconds && __builtin_mul_overflow(*at_ms, 1000, at_ms)) ||
-        (is_relative && __builtin_add_overflow(*at_ms, call->wall_ms, at_ms))) {
+    if ((is_seconds && ckd_mul(at_ms, *at_ms, 1000)) ||
+        (is_relative && ckd_add(at_ms, *at_ms, call->wall_ms))) {
         data_bad_expire_time(call);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "redis/command/families.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 /* Return the number of new fields, or -1 after an error reply. */
 static inline int64_t
@@ -91,7 +92,7 @@ run_hincrby(struct cmd_call *call)
     field = find_number(hash, call->args[2]);
     if (!number_parse_int(field.value, &sum)) {
         reply_error(call->reply, "ERR hash value is not an integer");
-    } else if (__builtin_add_overflow(sum, increment, &sum)) {
+    } else if (ckd_add(&sum, sum, increment)) {
         reply_error(call->reply, "ERR increment or decrement would overflow");
     } else {
         field.value = bytes_of(text, number_format_int(text, sum));

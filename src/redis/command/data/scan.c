@@ -5,6 +5,7 @@
 #include "redis/command/data/elements.h"
 #include "redis/command/families.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 /* Redis uses strtoul(): a sign is allowed, empty text is 0, and the text ends
@@ -25,8 +26,8 @@ scan_read_cursor(struct bytes text, uint64_t *cursor)
         uint64_t digit = (uint64_t)(unsigned char)text.data[at] - '0';
 
         if (digit > 9) return false;
-        if (__builtin_mul_overflow(*cursor, 10, cursor)) return false;
-        if (__builtin_add_overflow(*cursor, digit, cursor)) return false;
+        if (ckd_mul(cursor, *cursor, 10)) return false;
+        if (ckd_add(cursor, *cursor, digit)) return false;
     }
     if (is_negative) *cursor = 0 - *cursor;
     return true;

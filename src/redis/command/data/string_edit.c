@@ -8,6 +8,7 @@
 #include "storage/object/codec.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 /* The object of a write; false and an error if it is no string. */
 static bool
@@ -45,7 +46,7 @@ add_int(struct cmd_call *call, int64_t delta)
         data_number_error(call);
         return;
     }
-    if (__builtin_add_overflow(value, delta, &value)) {
+    if (ckd_add(&value, value, delta)) {
         reply_error(call->reply, "ERR increment or decrement would overflow");
         return;
     }

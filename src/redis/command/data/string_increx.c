@@ -9,6 +9,7 @@
 
 #include <float.h>
 #include <math.h>
+#include <stdckdint.h>
 
 /* The member in use depends on BYFLOAT. */
 struct number {
@@ -146,14 +147,13 @@ add_integer(struct cmd_call *call, const struct increment *increment,
         data_number_error(call);
         return false;
     }
-    overflows = __builtin_add_overflow(old, amount, &sum);
+    overflows = ckd_add(&sum, old, amount);
     if (overflows || sum < least || sum > most) {
         outcome->is_rejected = !increment->saturates;
         sum = (overflows ? amount > 0 : sum > most) ? most : least;
     }
     outcome->value.integer = outcome->is_rejected ? old : sum;
-    return !__builtin_sub_overflow(outcome->value.integer, old,
-                                   &outcome->applied.integer) ||
+    return !ckd_sub(&outcome->applied.integer, outcome->value.integer, old) ||
            arguments_fail(call, "ERR applied increment would overflow");
 }
 

@@ -19,11 +19,11 @@
 #include <stddef.h>
 #include <string.h>
 
-_Static_assert(offsetof(struct cold_head, type) == OBJECT_COLD_TYPE_AT &&
-                   offsetof(struct cold_head, header) +
-                           sizeof(struct cold_piece) >
-                       OBJECT_STUB_BYTES,
-               "object.h recognizes a cold collection");
+static_assert(offsetof(struct cold_head, type) == OBJECT_COLD_TYPE_AT &&
+                  offsetof(struct cold_head, header) +
+                          sizeof(struct cold_piece) >
+                      OBJECT_STUB_BYTES,
+              "object.h recognizes a cold collection");
 
 /* ---- lists of pieces ---- */
 

@@ -33,7 +33,7 @@ enum {
     LZ4_PROBE_SHARE = 16,
 };
 
-_Static_assert(CODEC_VALUE_MAX >> SIZE_CLASSES == 0, "a class for each size");
+static_assert(CODEC_VALUE_MAX >> SIZE_CLASSES == 0, "a class for each size");
 
 enum phase { PHASE_SAMPLING, PHASE_TRAINING, PHASE_WATCHING };
 

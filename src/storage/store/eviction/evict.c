@@ -370,8 +370,8 @@ table_to_judge(struct store *store, struct hand *hand, struct search *search)
     return slot_hand_table(slot, hand);
 }
 
-_Static_assert(HEAT_WRITTEN < 12 && HEAT_EXTERNAL >= 12 && HEAT_TOMBSTONE >= 12,
-               "the upper two bits tell what is in memory");
+static_assert(HEAT_WRITTEN < 12 && HEAT_EXTERNAL >= 12 && HEAT_TOMBSTONE >= 12,
+              "the upper two bits tell what is in memory");
 
 /* Most entries may be away, and the hand is to pass them quickly. True: it is
  * in memory, or there is none. */

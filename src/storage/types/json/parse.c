@@ -10,6 +10,7 @@
 #include "base/number.h"
 
 #include <jansson.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #define LONG_BASE INT64_C(1000000000000000000)
@@ -119,9 +120,8 @@ read_long(struct bytes text, size_t at, struct doc_value *out)
     out->kind = DOC_UNSIGNED;
     out->large = 0;
     for (i = 0; i < text.size && is_digit(text.data[i]); i++) {
-        if (__builtin_mul_overflow(out->large, 10u, &out->large) ||
-            __builtin_add_overflow(out->large, (unsigned)(text.data[i] - '0'),
-                                   &out->large))
+        if (ckd_mul(&out->large, out->large, 10u) ||
+            ckd_add(&out->large, out->large, (unsigned)(text.data[i] - '0')))
             break;
     }
     if (i == text.size) return true;

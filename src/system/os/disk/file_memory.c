@@ -26,7 +26,7 @@ struct file_memory {
 static bool
 remap_privately(void *self, const char *address)
 {
-    static _Thread_local const char *retried;
+    static thread_local const char *retried;
     struct file_memory *memory = self;
     size_t from, to = memory->bytes;
     bool is_mapped = true;

@@ -14,7 +14,7 @@ struct copy {
 };
 
 /* A signal handler can reach only global state. */
-static _Thread_local struct copy *volatile active_copy;
+static thread_local struct copy *volatile active_copy;
 static struct sigaction previous_action;
 static bool (*fault_callback)(void *self, const char *address);
 static void *fault_self;

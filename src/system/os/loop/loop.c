@@ -96,7 +96,7 @@ make_runners(struct loops *all)
 {
     size_t size = all->worker_count * sizeof(struct runner);
 
-    all->runners = mem_try_aligned(size, _Alignof(struct runner));
+    all->runners = mem_try_aligned(size, alignof(struct runner));
     ASSERT(all->runners != NULL);
     memset(all->runners, 0, size);
     while (all->runner_count < all->worker_count)
@@ -122,7 +122,7 @@ loops_new(struct loops **out, uint32_t worker_count,
     all->balancer_fd = -1;
     all->descriptors_max = descriptors_max();
     all->has_batches = !is_plain() && batch_is_possible();
-    all->loops = mem_try_aligned(size, _Alignof(struct loop));
+    all->loops = mem_try_aligned(size, alignof(struct loop));
     ASSERT(all->loops != NULL);
     memset(all->loops, 0, size);
     atomic_store(&all->keepalive_s, LOOP_KEEPALIVE_S);

@@ -181,7 +181,7 @@ struct loop {
     struct lock turn_lock; /* held by the runner, for a turn */
     _Atomic uint64_t cpu_us;
     /* on their way included */
-    _Alignas(64) _Atomic uint32_t conn_count, peer_count;
+    alignas(64) _Atomic uint32_t conn_count, peer_count;
     /* Accepted bus connections, by a hash of the caller's host. */
     _Atomic uint32_t caller_counts[LOOP_CALLER_CLASSES];
     struct inbox inbox;

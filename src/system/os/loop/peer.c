@@ -425,7 +425,7 @@ check_party(const struct peer *peer)
     struct link *link = peer->link;
     enum socket_owner owner = socket_owner(peer->source.fd);
 
-    _Static_assert(LINK_ENDS_BYTES == 2 * SOCKET_END_BYTES, "two ends");
+    static_assert(LINK_ENDS_BYTES == 2 * SOCKET_END_BYTES, "two ends");
     link->party.is_checked = true;
     link->party.is_stranger = owner != SOCKET_OWNER_SELF;
     link->party.has_other_account = owner == SOCKET_OWNER_OTHER;

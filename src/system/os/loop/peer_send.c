@@ -19,7 +19,7 @@
 enum { BUSY_SEND_BYTES = 256 * 1024 };
 enum { PIECES_MAX = 128 }; /* of one send */
 
-_Static_assert((int)PIECES_MAX <= (int)SPLICES_PIECES_MAX, "one sendmsg");
+static_assert((int)PIECES_MAX <= (int)SPLICES_PIECES_MAX, "one sendmsg");
 
 /* Return the number of bytes taken, or -1 if the connection is gone. */
 static ssize_t

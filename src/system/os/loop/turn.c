@@ -20,7 +20,7 @@
 /* Limits of serve_with_late(). */
 enum { LATE_POLLS_MAX = 8, LATE_US_PER_LINK = 50, LATE_US_MAX = 600 };
 
-_Static_assert(SOCKET_LISTENERS_MAX <= 64, "loop.listened has a bit for each");
+static_assert(SOCKET_LISTENERS_MAX <= 64, "loop.listened has a bit for each");
 
 static void
 set_listening(struct loop *loop, size_t at, bool is_on)

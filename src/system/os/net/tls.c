@@ -52,7 +52,7 @@ static _Atomic int64_t held_bytes;
 static void
 count_block(const void *block, int64_t sign)
 {
-    static _Thread_local int64_t pending;
+    static thread_local int64_t pending;
 
     if (block != NULL) pending += sign * (int64_t)mem_room(block);
     if (pending > -SEND_BYTES && pending < SEND_BYTES) return;

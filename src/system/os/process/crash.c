@@ -119,8 +119,8 @@ on_crash(int number, siginfo_t *info, void *context)
     (void)raise(number);
 }
 
-static _Thread_local char stack[STACK_BYTES];
-static _Thread_local stack_t stack_before;
+static thread_local char stack[STACK_BYTES];
+static thread_local stack_t stack_before;
 
 void
 crash_thread_begin(void)

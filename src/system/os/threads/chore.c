@@ -4,7 +4,6 @@
 #include "system/os/process/signals.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct chore {
     void (*run)(void *self);

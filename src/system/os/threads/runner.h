@@ -16,7 +16,7 @@ enum { RUNNER_LONG_US = 1000, RUNNER_SLOW_US = 4000 };
 
 struct runner {
     /* Shared with the balancer. */
-    _Alignas(64) _Atomic uint64_t assigned;
+    alignas(64) _Atomic uint64_t assigned;
     _Atomic uint64_t held;    /* those of `assigned` that it has taken over */
     _Atomic uint64_t running; /* the worker whose turn it is, or 0 */
     _Atomic uint64_t turn_us; /* when that turn began */

@@ -9,6 +9,8 @@
 #include "redis/command/server/connection/client_filter.h"
 #include "redis/command/server/connection/client_line.h"
 
+#include <stdckdint.h>
+
 const char ADMIN_BAD_NAME[] = "ERR Client names cannot contain spaces, "
                               "newlines or special characters.";
 
@@ -236,7 +238,7 @@ admin_client_pause(struct cmd_call *call)
         reply_error(call->reply, "ERR timeout is negative");
         return;
     }
-    if (__builtin_add_overflow(now_ms, timeout_ms, &until_ms)) {
+    if (ckd_add(&until_ms, now_ms, timeout_ms)) {
         reply_error(call->reply, "ERR timeout is out of range");
         return;
     }

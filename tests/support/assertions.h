@@ -37,7 +37,9 @@ assertion_numbers(long double a, long double b, int wanted)
 static inline bool
 assertion_strings(const char *a, const char *b, int wanted)
 {
-    if (assertion_numbers(strcmp(a, b), 0, wanted)) return true;
+    int order = strcmp(a, b);
+
+    if (assertion_numbers(order, 0, wanted)) return true;
     (void)snprintf(assertion_values, sizeof(assertion_values),
                    " with \"%.500s\" and \"%.500s\"", a, b);
     return false;

@@ -101,6 +101,21 @@ def test_config_set_appendonly_loses_nothing_at_a_restart(start_node):
 
 
 @pytest.mark.ci
+def test_a_closed_log_lasts_until_a_snapshot_replaces_it(start_node):
+    node = start_node()
+    node.call("SET", "session", "valid")
+    node.call("SAVE")
+    node.call("RENAME", "session", "ended")
+    node.call("CONFIG", "SET", "appendonly", "yes")
+    wait_for(lambda: node.info()["aof_rewrites"])
+    obstacle = block_saves(node)
+    node.call("CONFIG", "SET", "appendonly", "no")
+    node.kill()
+    obstacle.unlink()
+    assert node.start().call("KEYS", "*") == ["ended"]
+
+
+@pytest.mark.ci
 def test_a_disk_tier_keeps_its_log_by_default(start_node):
     node = start_node("--disk-max-bytes", "64mb")
     node.call("SET", "key", 1)

@@ -113,9 +113,14 @@ static void
 note_kept(const struct log_setup *setup)
 {
     if (setup->disk == NULL) return;
-    /* The last snapshot is as outdated as after a flush. */
-    if (!log_setup_is_kept(setup) && log_disk_has(setup->disk, LOG_DISK_KEPT))
+    /* The last snapshot is as outdated as after a flush. A closed log remains
+     * what a start loads, until log_setup_note_snapshot(). */
+    if (!log_setup_is_kept(setup) && log_disk_has(setup->disk, LOG_DISK_KEPT)) {
         atomic_store(&log_setup_facts(setup)->was_flushed, true);
+        if (!log_setup_has_tier(setup) &&
+            save_rules_apply(node_shared(setup->node)))
+            return;
+    }
     if (log_disk_note(setup->disk, LOG_DISK_IMPLIED, is_next_source(setup)) ==
             ERR_OK &&
         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
@@ -424,13 +429,11 @@ void
 log_setup_follow_settings(struct log_setup *setup)
 {
     follow_order(setup);
-    if (setup->temporary != NULL) {
-        if (!log_setup_is_wanted(setup)) return;
-        log_setup_close(
-            setup); /* a save that still waits goes on with the new log */
-    }
-    if (!log_setup_is_wanted(setup)) {
+    /* A save that still waits goes on with the new log. */
+    if (setup->temporary != NULL && log_setup_is_wanted(setup))
         log_setup_close(setup);
+    if (!log_setup_is_wanted(setup)) {
+        if (setup->temporary == NULL) log_setup_close(setup);
         note_kept(setup);
     } else if (setup->log != NULL) {
         log_set_policy(setup->log, policy(setup));

@@ -11,7 +11,7 @@ import redis
 
 from harness import SERVER, TIMEOUT, TOP, run, wait_for
 from releases import LATEST, old_server
-from small_disk import small_disks
+from small_disk import MIB, leave_free, small_disks
 from steady_load import SteadyLoad
 from test_ring_saving import fill, has_log, values
 from test_takeover import configure
@@ -87,6 +87,30 @@ def test_a_single_node_grows_into_a_ring(make_ring, restarts_first):
         assert values(ring.start()[2]) == {"alone"}
         assert first.call("GET", "deleted") is None
     assert not (first.dir / "snapshot/autoload").exists()
+
+
+@pytest.mark.parametrize("has_peer", [
+    pytest.param(False, marks=pytest.mark.ci), pytest.param(True, marks=full)])
+def test_a_crash_while_the_log_fills_keeps_the_snapshot(make_ring, has_peer):
+    ring = make_ring(1)
+    node = ring[0]
+    with small_disks([node], 64):
+        client = ring.start()[0].client()
+        for key in range(200):
+            client.set(key, os.urandom(100_000))
+        node.call("SAVE")
+        wait_for(lambda: not (node.dir / "snapshot.tmp").exists())
+        leave_free(node, 14 * MIB)  # so the log cannot become complete
+        if has_peer:
+            ring.add(1)
+            ring[1].start(wait=False)
+        else:
+            node.call("CONFIG", "SET", "appendonly", "yes")
+        wait_for(lambda: node.info()["aof_last_write_status"] == "err")
+        for member in ring:
+            member.kill()
+        (node.dir / "other").unlink()
+        assert ring.start()[-1].call("DBSIZE") == 200
 
 
 @full

@@ -278,6 +278,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
     }
     if (setup->temporary == NULL) {
         note_kept(setup);
+        setup->has_last_snapshot = false;
         atomic_store(&log_setup_facts(setup)->is_on_demand, false);
     }
     atomic_store(&setup->kicked, log_setup_disk(setup));
@@ -335,7 +336,8 @@ void
 log_setup_note_snapshot(struct log_setup *setup)
 {
     log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
-    /* A start with appendonly yes would prefer the log that this run ended. */
+    setup->has_last_snapshot = save_rules_can_apply(node_shared(setup->node));
+    /* A start would prefer the log that this run ended. */
     if (!log_setup_is_wanted(setup) &&
         save_rules_apply(node_shared(setup->node)))
         log_setup_discard(setup);
@@ -401,12 +403,36 @@ log_setup_discard(struct log_setup *setup)
         (void)!log_setup_remove(setup);
 }
 
-int
-log_setup_open_empty(struct log_setup *setup)
+/* Put the snapshot's segments into the log's directory, which has none. */
+static int
+adopt_snapshot(struct log_setup *setup, struct log_disk_file **files,
+               uint32_t *count)
 {
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    int err = snapshot_dir_link(setup->dir_fd, name);
+    bool is_valid;
+
+    mem_free(name);
+    (void)log_disk_check(setup->disk, &is_valid);
+    return err == ERR_OK ? log_disk_list(setup->disk, files, count) : err;
+}
+
+/* From now on a start loads the log, which lacks keys until its rewrite ends.
+ * So it begins with the snapshot, and a crash loses nothing that was saved. The
+ * rewrite lists the keys of each slot, which drops those deleted since. */
+int
+log_setup_open_new(struct log_setup *setup)
+{
+    struct log_disk_file *files = NULL;
+    uint32_t count = 0;
     int err = log_setup_remove(setup);
 
-    return err == ERR_OK ? log_setup_open(setup, NULL, 0, true) : err;
+    if (err == ERR_OK && setup->has_last_snapshot &&
+        adopt_snapshot(setup, &files, &count) != ERR_OK)
+        err = log_setup_remove(setup);
+    if (err == ERR_OK) err = log_setup_open(setup, files, count, true);
+    mem_free(files);
+    return err;
 }
 
 /* A disk tier's log is open already, and has all the keys. */
@@ -439,7 +465,7 @@ log_setup_follow_settings(struct log_setup *setup)
         log_set_policy(setup->log, policy(setup));
         log_disk_kick(setup->disk);
         note_kept(setup);
-    } else if (log_setup_open_empty(setup) != ERR_OK &&
+    } else if (log_setup_open_new(setup) != ERR_OK &&
                settings_compute(setup->settings, SETTING_APPENDONLY,
                                 bytes_str("no")) == ERR_OK) {
         setup->is_implied = false;
@@ -489,6 +515,7 @@ log_setup_changed(struct log_setup *setup, enum setting id)
     if (setup->load == NULL && save_is_in_ring(setup->node)) {
         /* The snapshot would be outdated if the node were ever alone again. */
         snapshot_dir_end_autoload(setup->dir_fd);
+        setup->has_last_snapshot = false;
         if (was_implied && !log_setup_is_wanted(setup))
             log_setup_discard(setup);
     }

@@ -48,8 +48,9 @@ struct log_setup {
     bool is_implied;    /* appendonly is on only for save_needs_log() */
     bool has_fresh_log; /* the last run kept one; see upgrade.h */
     bool loads_snapshot;
-    struct log_load *load; /* NULL: nothing is being read */
-    struct rdb_load rdb;   /* prepared before log_start_prepare */
+    bool has_last_snapshot; /* no log has kept later data */
+    struct log_load *load;  /* NULL: nothing is being read */
+    struct rdb_load rdb;    /* prepared before log_start_prepare */
     struct log_damage damage;
     _Atomic bool is_ordered;       /* the log keeps replica sets */
     bool joins_copies;             /* in an upgrade; see sets_config */
@@ -102,7 +103,7 @@ void log_setup_discard(struct log_setup *setup);
 /* A snapshot is complete. It replaces a log that this run has closed. */
 void log_setup_note_snapshot(struct log_setup *setup);
 /* Delete the log's files, and open a new log. */
-WARN_UNUSED int log_setup_open_empty(struct log_setup *setup);
+WARN_UNUSED int log_setup_open_new(struct log_setup *setup);
 /* A temporary log is also deleted. */
 void log_setup_close(struct log_setup *setup);
 /* Open or close the log as the settings require. */

@@ -364,6 +364,6 @@ log_start_prepare(struct log_setup *setup)
     }
     if (!log_setup_is_wanted(setup)) return ERR_OK;
     if (setup->rdb.name != NULL) return log_setup_open(setup, NULL, 0, false);
-    if (!log_setup_is_kept(setup)) return log_setup_open_empty(setup);
+    if (!log_setup_is_kept(setup)) return log_setup_open_new(setup);
     return prepare_load(setup);
 }

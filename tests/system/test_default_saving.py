@@ -113,6 +113,18 @@ def test_a_crash_while_the_log_fills_keeps_the_snapshot(make_ring, has_peer):
         assert ring.start()[-1].call("DBSIZE") == 200
 
 
+@pytest.mark.ci
+def test_a_killed_node_keeps_a_write_larger_than_a_segment(start_node):
+    """The size of the command does not announce that of its frame."""
+    node = start_node("--appendonly", "yes")
+    client = node.client()
+    client.eval("redis.call('SET', KEYS[1], string.rep(ARGV[1], 500))",
+                1, "large", os.urandom(10_000))
+    client.set("later", 1)
+    node.kill()
+    assert node.start().call("EXISTS", "large", "later") == 2
+
+
 @full
 def test_two_restarts_undo_no_write(start_ring):
     ring = start_ring(3, "--node-timeout-ms", 1000)

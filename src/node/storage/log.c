@@ -174,6 +174,7 @@ log_turn(struct worker *worker)
     bool had_lost = worker->has_lost_log;
 
     worker->strict_log = log != NULL && log_is_strict(log) ? log : NULL;
+    if (log != NULL) wait_sync_note_missed(worker, log);
     worker->has_ended_turn = false;
     worker->has_lost_log =
         worker->strict_log != NULL && UNLIKELY(log_has_lost(log)) &&

@@ -3,6 +3,7 @@
 #include "coord/replies.h"
 #include "node/inside.h"
 #include "node/storage/save.h"
+#include "storage/log/room.h"
 
 #define UNKNOWN_POSITION UINT64_MAX
 
@@ -111,6 +112,16 @@ wait_sync_kick(struct worker *worker, struct log *log)
 
     if (log_wants_thread(log) && effects->log_kick != NULL)
         effects->log_kick(effects->self);
+}
+
+/* A kill would lose the missed frame and all behind it. In a ring, the replica
+ * sets wait for that. */
+void
+wait_sync_note_missed(struct worker *worker, struct log *log)
+{
+    if (UNLIKELY(log_is_catching_up(log)) && worker->env->router == NULL &&
+        lasting_log(&worker->node->shared) == log)
+        worker->strict_log = log;
 }
 
 /*

@@ -23,6 +23,8 @@ void wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms);
 void wait_sync_turn(struct worker *worker);
 void wait_sync_tick(struct worker *worker);
 
+/* Make this turn's replies wait if a lone node's log has missed a frame. */
+void wait_sync_note_missed(struct worker *worker, struct log *log);
 /* Wake the log's thread if it has work. */
 void wait_sync_kick(struct worker *worker, struct log *log);
 

@@ -183,7 +183,8 @@ struct log {
     _Atomic uint32_t policy;
     _Atomic int error;
     _Atomic bool is_refusing, wants_thread, makes_room;
-    _Atomic bool refuses_growth;                    /* log_may_grow */
+    _Atomic bool is_missing;     /* log_is_missing() at the last log_judge() */
+    _Atomic bool refuses_growth; /* log_may_grow */
     _Atomic bool waits_for_peer, waits_for_rewrite; /* room.h */
     uint64_t wait_bytes, file_bytes; /* log_config; file_bytes() in thread.c */
     _Atomic uint64_t wait_above, write_max; /* room.h */

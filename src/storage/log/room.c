@@ -120,6 +120,8 @@ log_judge(struct log *log)
     bool may_delete = log->lacks_large && log->write_error == 0;
 
     log->stats.lacks_room = left < least;
+    atomic_store_explicit(&log->is_missing, log_is_missing(log),
+                          memory_order_relaxed);
     atomic_store_explicit(
         &log->is_refusing,
         left < least || log->has_failed_sync ||
@@ -317,6 +319,13 @@ bool
 log_refuses_save(const struct log *log)
 {
     return atomic_load(&log->refuses_save);
+}
+
+bool
+log_is_catching_up(const struct log *log)
+{
+    return atomic_load_explicit(&log->is_missing, memory_order_relaxed) &&
+           log_error(log) == 0 && !log_refuses_large(log);
 }
 
 void

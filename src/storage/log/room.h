@@ -58,6 +58,9 @@ struct snapshot_space log_snapshot_space(const struct log *log);
 void log_set_refuses_save(struct log *log, bool refuses);
 bool log_refuses_save(const struct log *log);
 
+/* Return true if a frame was missed, and only waits for its segment. */
+bool log_is_catching_up(const struct log *log);
+
 /* Like log_switch_segment(), but if the next segment is late, the switch is
  * made when it comes. No later segment has a lower number than the result. */
 uint64_t log_switch_soon(struct log *log);

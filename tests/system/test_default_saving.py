@@ -126,6 +126,18 @@ def test_a_killed_node_keeps_a_write_larger_than_a_segment(start_node):
 
 
 @full
+def test_a_value_larger_than_the_disk_fails_the_save(make_node):
+    node = make_node()
+    with small_disks([node], 32):
+        node.start().call("SET", "large", os.urandom(40 * MIB))
+        with pytest.raises(redis.ResponseError, match="Errors while saving"):
+            node.call("SAVE")
+        with pytest.raises(redis.ResponseError, match="trying to SHUTDOWN"):
+            node.call("SHUTDOWN")
+        node.kill()
+
+
+@full
 def test_two_restarts_undo_no_write(start_ring):
     ring = start_ring(3, "--node-timeout-ms", 1000)
     ring[0].call("SET", "session", "valid")

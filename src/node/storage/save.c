@@ -8,6 +8,7 @@
 #include "node/stop.h"
 #include "redis/command/server/save.h"
 #include "redis/command/server/save_rules.h"
+#include "storage/log/room.h"
 
 enum { ASK_AGAIN_MS = 5000 };
 /* A disk is slow once writers have waited for three seconds, with short gaps.
@@ -432,7 +433,7 @@ is_saving_for_stop(const struct node *node)
 
     if (save_state(node_shared(node)) != SAVE_NONE) return true;
     return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
-           !has_whole_log(node);
+           !log_refuses_large(log) && !has_whole_log(node);
 }
 
 static void
@@ -500,7 +501,8 @@ provide_log(struct worker *worker)
     }
     if (!atomic_load(&facts->is_on_demand)) return;
     log_stats(log, &stats);
-    if (is_waiting && stats.lacks_room) fail_for_lack_of_log(worker);
+    if (is_waiting && (stats.lacks_room || log_refuses_large(log)))
+        fail_for_lack_of_log(worker);
     if (save_state(shared) == SAVE_NONE && !is_for_backup &&
         !atomic_load(&facts->saves_at_exit))
         effects->close_save_log(effects->self);

@@ -2,6 +2,7 @@
 
 import codecs
 import os
+import re
 import resource
 
 import pytest
@@ -150,8 +151,8 @@ def test_file_size_limit_is_reported(start_node):
         try:
             client.set("large", os.urandom(4 << 20))
         except redis.ResponseError as error:
-            return "MISCONF" in str(error)
+            return str(error)
 
-    wait_for(is_refused, "MISCONF")
+    assert re.match("MISCONF.*File too large", wait_for(is_refused, "MISCONF"))
     wait_for(lambda: "File too large" in node.log(), "the cause in the log")
     assert client.get("kept") == "value"

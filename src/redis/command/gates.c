@@ -386,8 +386,9 @@ disk_gate(const struct cmd_shared *shared, const struct log *log, bool grows)
 static const char *
 disk_error(const struct log *log)
 {
-    return log_error(log) != 0 ? log_error_text(log)
-                               : "No space left on device";
+    return log_error(log) != 0 || log_refuses_large(log)
+               ? log_error_text(log)
+               : "No space left on device";
 }
 
 /* The row of KULA.EXEC says nothing about the commands in it. */

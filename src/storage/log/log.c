@@ -475,7 +475,9 @@ log_error(const struct log *log)
 const char *
 log_error_text(const struct log *log)
 {
-    switch (log_error(log)) {
+    int error = log_error(log);
+
+    switch (error != 0 ? error : atomic_load(&log->large_error)) {
     case 0: return "Success";
     case ENOSPC: return "No space left on device";
     case EIO: return "Input/output error";

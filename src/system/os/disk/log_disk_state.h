@@ -34,6 +34,7 @@ struct log_disk {
     uint32_t doubtful_segments; /* see note_make() */
     int told_error;             /* what the server's log said last */
     uint64_t told_stays;        /* the same: a segment that stays */
+    int told_large_error;       /* the same, since a segment was last made */
     bool is_snapshot;
     _Atomic bool is_diverted;
     bool releases_pages;

@@ -190,7 +190,7 @@ export async function get(path, login = currentLogin()) {
         response = await fetch(url.href,
             {signal: abort.signal, headers: headersFor(login)});
         body = await response.json();
-    } catch (error) {
+    } catch {
         const status = response && !response.ok ? response.status : 0;
         throw new ApiError(status ? `HTTP ${status}` : "no answer", status);
     } finally {

@@ -22,8 +22,9 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # The tests install Helm, Kubernetes and actionlint with it.
+      # It installs GCC, Node.js, Helm, Kubernetes and actionlint.
       - uses: mamba-org/setup-micromamba@v2
+      - run: deps/toolchain /usr/local gcc node
       - run: utils/test --full
         env:
           KULA_TEST_AS_ROOT: "1"

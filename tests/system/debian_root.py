@@ -8,6 +8,8 @@ import os
 import shutil
 import subprocess
 
+import pytest
+
 from harness import TOP, run
 
 # Seconds after which an installation or a build counts as a hang.
@@ -47,16 +49,28 @@ class Root:
     def __init__(self, path):
         self.path = path
 
-    def bootstrap(self, suite="bookworm"):
+    def bootstrap(self, suite):
         """Install the essential packages and apt, without package lists."""
         check("unshare", "--mount", "--pid", "--kill-child", "--mount-proc",
               "debootstrap", "--variant=minbase", suite, self.path)
+        # An installed Debian has this source, and 12 has clang 22 only there.
+        mirror = self.file("/etc/apt/sources.list").read_text().split()[1]
+        self.write("/etc/apt/sources.list.d/security.list",
+                   f"deb {mirror}-security {suite}-security main\n")
         self.write("/etc/apt/apt.conf.d/90host", check(
             "apt-config", "dump", "--no-empty", "Acquire::http",
             "Acquire::Check-Date", "Acquire::Check-Valid-Until"))
         self.write("/etc/dpkg/dpkg.cfg.d/no-sync", "force-unsafe-io\n")
         self.write("/etc/hosts", "127.0.0.1 localhost\n")
         self.run("apt-get clean; rm -r /var/lib/apt/lists/*")
+        return self
+
+    def add_toolchain(self, *parts):
+        """Install GCC or Node.js with the host's micromamba."""
+        if not shutil.which("micromamba"):
+            pytest.skip("needs micromamba")
+        check(TOP / "deps/toolchain", "/usr/local", *parts,
+              env={**os.environ, "DESTDIR": self.path})
         return self
 
     def copy(self, path):

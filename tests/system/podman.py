@@ -36,11 +36,17 @@ def serve_docker_api(machine):
 
 
 def import_base(machine):
-    """debootstrap makes the base image, so that no registry is needed."""
+    """debootstrap makes the base images, so that no registry is needed."""
     base, archive = Root(machine.root / "base"), machine.root / "base.tar"
-    base.bootstrap().write(*NO_OPTIMISATION)
-    check("tar", "-C", base.path, "-cf", archive, ".")
-    machine.run("podman", "import", archive, "localhost/debian:12-slim")
+
+    def import_as(name):
+        check("tar", "-C", base.path, "-cf", archive, ".")
+        machine.run("podman", "import", archive, f"localhost/{name}")
+
+    base.bootstrap("trixie")
+    import_as("debian:13-slim")
+    base.add_toolchain("gcc").write(*NO_OPTIMISATION)
+    import_as("gcc:16-trixie")
     base.remove()
     archive.unlink()
 

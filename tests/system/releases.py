@@ -30,6 +30,8 @@ STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""
 ZEROS = bytes(1 << 16)
+# The flag that configure.ac explains; releases lack it.
+CLEAR_UNIONS = "-fzero-init-padding-bits=unions"
 
 
 @contextlib.contextmanager
@@ -55,8 +57,7 @@ def build(commit, target):
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
                     ["./configure", "--disable-lto",
                      "--disable-dependency-tracking",
-                     # The flag that configure.ac explains; releases lack it.
-                     "CFLAGS=-O0 -pipe -fzero-init-padding-bits=unions"],
+                     f"CFLAGS=-O0 -pipe {CLEAR_UNIONS}"],
                     ["make", f"-j{jobs}", "src/kula-server",
                      "src/kula-ctl"]):
         result = run(*command, cwd=top, env=environment,

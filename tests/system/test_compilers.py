@@ -1,4 +1,4 @@
-"""Compilers that are newer than Debian's find nothing to warn about."""
+"""Compilers that are newer than the gates' find nothing to warn about."""
 
 import re
 

@@ -1,8 +1,9 @@
 """Follow the installation instructions on a minimal Debian 12 and 13.
 
 A developer's machine hides missing packages. So each test starts from its own
-copy of a debootstrap system, and has only what its commands install. It needs
-root and a Debian mirror. `make check-debian` runs this file.
+copy of a debootstrap system, and has only the toolchain and what its commands
+install. It needs root, micromamba and a Debian mirror. `make check-debian` runs
+this file.
 """
 
 import os
@@ -16,7 +17,7 @@ import pytest
 from debian_root import NO_OPTIMISATION, Root, check
 from harness import TOP, free_port, run
 from ports import FIRST, LAST
-from releases import LATEST
+from releases import CLEAR_UNIONS, LATEST
 from test_docs import code_blocks
 
 pytestmark = pytest.mark.full
@@ -106,14 +107,14 @@ def boot(root):
     reason="needs amd64 and qemu-system-x86_64")
 def test_package_runs_a_ring_under_systemd(new_root):
     """apt must find the libraries from the package's own dependencies."""
-    builder, root = new_root(), new_root()
+    builder, root = new_root().add_toolchain("gcc"), new_root()
     builder.add_sources("/kula")
     if run("git", "-c", "safe.directory=*", "-C", TOP, "archive", "--prefix",
            "previous/", "-o", builder.file("/old.tar"), LATEST).returncode != 0:
         pytest.skip(f"needs commit {LATEST}")
     builder.run("tar xf old.tar")
-    for name in "kula", "previous":
-        builder.run(BUILD, f"/{name}")
+    for name, compiler in ("kula", "gcc"), ("previous", f"gcc {CLEAR_UNIONS}"):
+        builder.run(BUILD, f"/{name}", CC=compiler)
         package, = builder.path.glob(f"{name}/kula_*.deb")
         shutil.copy(package, root.file(f"/root/{name}.deb"))
     root.run(INSTALL, DEBIAN_FRONTEND="noninteractive")
@@ -125,7 +126,7 @@ def test_package_runs_a_ring_under_systemd(new_root):
 def clone(new_root):
     """A system with the sources in /kula. utils/test installs all that
     utils/start does, so it can follow it in the same system."""
-    root = new_root()
+    root = new_root().add_toolchain("gcc", "node")
     root.add_sources("/kula")
     return root
 

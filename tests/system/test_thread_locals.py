@@ -34,9 +34,13 @@ __attribute__((flatten)) void frame_that_yields(void *p, int n)
 def test_inlining_keeps_the_thread_pointer_out_of_fibers(tmp_path, source):
     probe = tmp_path / "probe.c"
     probe.write_text(PROBE.format(source=source, calls=CALLS[source]))
-    done = run(COMPILER, "-O1", "-S", "-o-", "-D_GNU_SOURCE", "-I", TOP / "src",
-               "-idirafter", "/usr/include", probe)
+    compiler = run(TOP / "deps/aarch64-cc", check=True).stdout.split()
+    if "clang" in compiler[0]:  # its `flatten` inlines only the direct calls
+        compiler += ["-mllvm", "-inline-threshold=10000"]
+    done = run(*compiler, "-std=c23", "-O1", "-S", "-o-", "-D_GNU_SOURCE",
+               "-I", TOP / "src", "-idirafter", "/usr/include", probe)
     assert done.returncode == 0, done.stderr
-    assert THREAD_POINTER in done.stdout
-    frame = re.search(r"\nframe_that_yields:.*?\.size", done.stdout, re.S)[0]
+    code = done.stdout.lower()
+    assert THREAD_POINTER in code
+    frame = re.search(r"\nframe_that_yields:.*?\.size", code, re.S)[0]
     assert THREAD_POINTER not in frame

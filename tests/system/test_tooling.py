@@ -110,8 +110,8 @@ def test_long_gates_compile_first(tmp_path, gate, checks):
     """Every program that utils/test starts only notes what it was asked."""
     for name in "utils/test", "utils/common":
         write_script(tmp_path / name, (TOP / name).read_text())
-    for name in ("configure", "Makefile.in", "deps/sysroot", "tests/run",
-                 "bin/make", "bin/clang", "bin/python"):
+    for name in ("configure", "Makefile.in", "deps/sysroot", "deps/aarch64-cc",
+                 "tests/run", "bin/make", "bin/clang-22", "bin/python"):
         write_script(tmp_path / name, f"""#!/bin/sh
             echo "$0 $*" >>'{tmp_path}/trace'
             case $* in *check-debian* | *=servers*)

@@ -8,7 +8,8 @@
 # Arguments of `docker run` go to kula-server, unless the first names another
 # program. The data directory is /data, which user 10001 must be able to write.
 
-FROM debian:12-slim AS build
+# Both stages must have the same Debian release. Trixie is 13.
+FROM gcc:16-trixie AS build
 WORKDIR /kula
 # A layer of their own keeps the packages when the sources change.
 COPY deps/install deps/table deps/
@@ -19,7 +20,7 @@ RUN [ "$BUILD" != profiled ] || { apt-get update \
 COPY . .
 RUN autoreconf -fi && ./configure && make -j"$(nproc)" "$BUILD" && make deb
 
-FROM debian:12-slim
+FROM debian:13-slim
 COPY --from=build /kula/kula_*.deb /tmp/
 COPY --from=build /kula/utils/container/kula-entrypoint /usr/local/bin/
 # The Helm chart's scripts need curl and jq, and its test needs redis-cli.

@@ -9,9 +9,12 @@
  */
 #include "node/client_budget.h"
 
+#include "base/log_line.h"
 #include "node/services/service/api.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/container.h"
+
+#include <inttypes.h>
 
 enum {
     STEP_BYTES = 1 << 20,
@@ -19,8 +22,10 @@ enum {
     RUNNING_SHARE = 8,     /* of the budget, for large requests in the ring */
     PROGRESS_BYTES = 4096, /* a trickle is no progress */
     STUCK_TICKS = 20,
+    SILENT_TICKS = 10, /* of a sender, under urgent pressure */
     TIGHT_RECEIVE_BYTES = 4096,
-    PUSHED_FLAGS = CLIENT_SUBSCRIBED | CLIENT_MONITOR | CLIENT_TRACKING,
+    FED_SHARE = 2, /* of the budget; see is_fed() */
+    LOG_INTERVAL_S = 10,
 };
 
 enum pressure { EASY, TIGHT, URGENT, CRITICAL };
@@ -36,6 +41,11 @@ struct budget {
     /* As of the last look(). */
     uint64_t own_bytes, total_bytes;
     enum pressure pressure;
+};
+
+/* Of the node. Each cause of a close has its own rate. */
+struct close_log {
+    _Atomic int64_t due_ms[HOLDING_CLOSES];
 };
 
 #define HOLDER(link) CONTAINER_OF(link, struct session, holding.in_holders)
@@ -174,15 +184,43 @@ blamed_bytes(const struct session *session)
                : 0;
 }
 
+/* Return true if other clients fill its output, so that no pause bounds it. The
+ * output of a client with tracking is usually its own replies. */
 static bool
-is_stuck(const struct budget *budget, const struct session *session)
+is_fed(const struct session *session)
+{
+    return (session->client.flags & (CLIENT_SUBSCRIBED | CLIENT_MONITOR)) ||
+           holding_pushed_bytes(session) >= HOLDING_LEAST;
+}
+
+/* Return true if pushes are a main cause of the pressure. */
+static bool
+is_flooded(const struct worker *worker, const struct cmd_env *env)
+{
+    uint64_t bytes = 0;
+    struct chain *link;
+
+    CHAIN_FOR(link, &budget_of(worker)->holders) {
+        if (is_fed(HOLDER(link))) bytes += holding_bytes(HOLDER(link));
+    }
+    return bytes >
+           env->limits.clients_bytes / FED_SHARE / env->shared->worker_count;
+}
+
+/* A steady reader's window can stay shut for over a second. A sender gets less
+ * time, though enough for a retransmission: under urgent pressure senders are
+ * tried one by one, so the last waits for all silent ones before it. */
+static bool
+is_stuck(const struct budget *budget, const struct session *session,
+         bool has_flood)
 {
     const struct holding *holding = &session->holding;
 
-    if (budget->pressure == TIGHT) return holding->idle_ticks > STUCK_TICKS;
-    if (holding->idle_ticks > 1) return true;
-    return holding->is_refused && (budget->pressure == CRITICAL ||
-                                   (session->client.flags & PUSHED_FLAGS));
+    if (budget->pressure == CRITICAL)
+        return holding->is_refused || holding->idle_ticks > 1;
+    if (budget->pressure == URGENT && !holding->is_refused)
+        return holding->idle_ticks > SILENT_TICKS;
+    return holding->idle_ticks > STUCK_TICKS || (has_flood && is_fed(session));
 }
 
 /* A single reply may exceed the budget, as that of a write does. Closing its
@@ -190,14 +228,16 @@ is_stuck(const struct budget *budget, const struct session *session)
 static bool
 is_lone_reader(const struct budget *budget, const struct session *session)
 {
-    return !(session->client.flags & PUSHED_FLAGS) &&
-           session->holding.idle_ticks <= STUCK_TICKS &&
+    return !is_fed(session) && session->holding.idle_ticks <= STUCK_TICKS &&
            holding_bytes(session) > budget->total_bytes / 2;
 }
 
 static struct session *
-find_victim(struct budget *budget, uint64_t most)
+find_victim(struct worker *worker, uint64_t most)
 {
+    struct budget *budget = budget_of(worker);
+    bool has_flood =
+        budget->pressure == URGENT && is_flooded(worker, worker_env(worker));
     const struct session *oldest = oldest_sender(budget);
     uint64_t much =
         min_u64(BUFFER_BUDGET_FROM, most / 2 / (budget->holder_count + 1));
@@ -213,7 +253,8 @@ find_victim(struct budget *budget, uint64_t most)
 
         if (bytes < much || score <= worst || session == oldest ||
             (session->client.flags & (CLIENT_NO_EVICT | CLIENT_KILLED)) ||
-            !is_stuck(budget, session) || is_lone_reader(budget, session))
+            !is_stuck(budget, session, has_flood) ||
+            is_lone_reader(budget, session))
             continue;
         victim = session;
         worst = score;
@@ -239,7 +280,7 @@ reclaim(struct worker *worker, enum pressure from)
 
     while (budget->pressure >= from &&
            (closing == 0 || budget->total_bytes >= most + closing)) {
-        struct session *victim = find_victim(budget, most);
+        struct session *victim = find_victim(worker, most);
 
         if (victim == NULL) return;
         closing += holding_input_bytes(victim);
@@ -263,7 +304,7 @@ client_budget_note(struct cmd_env *env, struct client *client, bool has_grown)
     }
     /* A message to many subscribers is copied before any socket is tried. */
     if (budget->pressure == CRITICAL && has_grown &&
-        session->holding.is_listed && (client->flags & PUSHED_FLAGS) &&
+        session->holding.is_listed && is_fed(session) &&
         !(client->flags & CLIENT_NO_EVICT))
         evict(worker, session);
 }
@@ -471,9 +512,37 @@ client_budget_update(struct worker *worker, struct session *session)
     if (was_favoured && budget->favoured == NULL) serve_waiters(worker);
 }
 
+/* The client gets no error, so only the log can say why it was closed. */
+static void
+report_close(struct worker *worker, const struct session *session)
+{
+    struct close_log *log =
+        node_state(worker_node(worker), SERVICE_CLIENT_BUDGET);
+    _Atomic int64_t *due = &log->due_ms[session->holding.close];
+    int64_t now_ms = worker_env(worker)->now_ms, due_ms = atomic_load(due);
+    const struct client *client = &session->client;
+
+    if (now_ms < due_ms ||
+        !atomic_compare_exchange_strong(
+            due, &due_ms, now_ms + INT64_C(1000) * LOG_INTERVAL_S))
+        return;
+    log_line(LOG_LEVEL_WARNING,
+             "Closed client id=%" PRIu64 " addr=%s name=%.64s, because %s "
+             "(logged at most once in %d seconds)",
+             client->id, client->address,
+             client->name != NULL ? client->name : "",
+             session->holding.close == HOLDING_OVER_LIMIT
+                 ? "its unread output exceeded client-output-buffer-limit"
+                 : "it was slow and held much while maxmemory-clients or the "
+                   "node's memory was used up",
+             (int)LOG_INTERVAL_S);
+}
+
 void
 client_budget_forget(struct worker *worker, struct session *session)
 {
+    if (session->holding.close != HOLDING_NOT_CLOSED)
+        report_close(worker, session);
     unlist(budget_of(worker), session);
 }
 
@@ -511,7 +580,7 @@ note_progress(struct session *session, int64_t now_ms)
 
 /* Return true if the favoured client must not hold up the waiters any longer.
  * If too many silent ones follow each other, the pressure becomes urgent, and
- * they are closed sooner. */
+ * the next must wait until one is closed. */
 static bool
 wastes_favour(const struct budget *budget, const struct session *session)
 {
@@ -569,6 +638,7 @@ step(struct worker *worker)
 
 const struct service client_budget_service = {
     .id = SERVICE_CLIENT_BUDGET,
+    .node_bytes = sizeof(struct close_log),
     .worker_bytes = sizeof(struct budget),
     .start = start,
     .tick = tick,

@@ -10,11 +10,17 @@
  *                                        reads wait, in order of arrival. The
  *                                        largest holders that have been stuck
  *                                        for two seconds are closed.
- *     urgent     1.5 times the budget    The same for smaller requests, and
- *                                        after one tick. A subscriber cannot be
- *                                        paused, so a full socket is enough.
- *     critical   the container is full   A full socket is enough for anybody. A
- *                                        subscriber that grows is closed too.
+ *     urgent     1.5 times the budget    The same for smaller requests. A
+ *                                        silent sender has only a second. A
+ *                                        subscriber cannot be paused, so a full
+ *                                        socket is enough to close it, while
+ *                                        subscribers hold half of the budget.
+ *     critical   the container is full   A full socket or one idle tick is
+ *                                        enough for anybody. A subscriber that
+ *                                        grows is closed too.
+ *
+ * A monitor counts as a subscriber. So does a client with tracking, but only
+ * while its invalidations outrun its socket.
  *
  * On each worker, two clients never wait. The *oldest sender* has the oldest
  * unfinished input, and is never closed either. The *favoured* client is the
@@ -34,6 +40,7 @@ void client_budget_note(struct cmd_env *env, struct client *client,
                         bool has_grown);
 /* Call it after a send for a session that has buffered input or is listed. */
 void client_budget_update(struct worker *worker, struct session *session);
+/* The session closes. If that is for its memory, log it. */
 void client_budget_forget(struct worker *worker, struct session *session);
 
 /* The next two are for a tight budget. Return true if memory may be reserved

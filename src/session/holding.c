@@ -56,8 +56,31 @@ holding_forget(struct session *session, struct cmd_env *env)
 }
 
 void
+holding_note_push(struct session *session, size_t bytes)
+{
+    session->holding.pushed_end =
+        session->client.net_out + holding_pushed_bytes(session) + bytes;
+}
+
+uint64_t
+holding_pushed_bytes(const struct session *session)
+{
+    uint64_t end = session->holding.pushed_end;
+
+    return end - min_u64(end, session->client.net_out);
+}
+
+void
+holding_note_over_limit(struct session *session, struct cmd_env *env)
+{
+    session->holding.close = HOLDING_OVER_LIMIT;
+    metric_add(&env->metrics.output_limit_disconnections, 1);
+}
+
+void
 holding_evict(struct session *session, struct cmd_env *env)
 {
+    session->holding.close = HOLDING_OVER_BUDGET;
     session->client.flags |= CLIENT_KILLED;
     session->wants_more = false;
     buf_deinit(&session->out);

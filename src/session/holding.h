@@ -21,9 +21,18 @@ enum holding_wait {
     HOLDING_AWAITS_START, /* the end of other large requests in the ring */
 };
 
+enum holding_close {
+    HOLDING_NOT_CLOSED,
+    HOLDING_OVER_LIMIT,  /* client-output-buffer-limit */
+    HOLDING_OVER_BUDGET, /* maxmemory-clients */
+    HOLDING_CLOSES,
+};
+
 struct holding {
     size_t queued_bytes; /* counted in clients_queued_bytes */
     size_t direct_bytes; /* the value of its direct_set */
+    uint64_t pushed_end; /* net_out once it has sent as much as was pushed */
+    uint8_t close;       /* enum holding_close */
 
     /* node/client_budget.c owns the rest. */
     struct chain in_holders, in_waiters;
@@ -48,6 +57,12 @@ size_t holding_bytes(const struct session *session);
 void holding_count(struct session *session, struct cmd_env *env);
 /* Take a closing session out of the totals. */
 void holding_forget(struct session *session, struct cmd_env *env);
+/* Count a push, which no pause of the client could have prevented. */
+void holding_note_push(struct session *session, size_t bytes);
+/* Return by how much the pushes have outrun the client's socket. */
+uint64_t holding_pushed_bytes(const struct session *session);
+/* The caller kills the client for its client-output-buffer-limit. */
+void holding_note_over_limit(struct session *session, struct cmd_env *env);
 /* Kill the client, and free its unsent replies at once. */
 void holding_evict(struct session *session, struct cmd_env *env);
 

@@ -124,10 +124,11 @@ def test_a_lone_pipeline_is_sent_whole_before_any_read(cache, connect):
     assert total(cache, "evicted_clients") == 0
 
 
-def test_a_slow_but_steady_reader_is_not_closed(make_node, connect):
+@pytest.mark.parametrize("budget", ["16mb", "10mb"], ids=["tight", "urgent"])
+def test_a_slow_but_steady_reader_is_not_closed(make_node, connect, budget):
     """The kernel reports a large socket buffer as writable only once a third of
     it is free, which takes this reader longer than the budget waits."""
-    node = make_node("--maxmemory-clients", "16mb").start()
+    node = make_node("--maxmemory-clients", budget).start()
     holder, reader = connect([node], 2, receive_room=200_000)
     holder("RPUSH", "list", VALUE)
     assert holder.many([("CLIENT", "NO-EVICT", "on"), ("MULTI",),

@@ -204,6 +204,8 @@ def test_a_slow_subscriber_is_disconnected(start_node):
                           for _ in range(20)]))
     assert node.info()["pubsub_clients"] == 0
     assert node.info()["client_output_buffer_limit_disconnections"] == 1
+    assert (f"Closed client id={entry['id']} addr={entry['addr']} name=, "
+            "because its unread output exceeded") in node.log()
     slow.close()
 
 

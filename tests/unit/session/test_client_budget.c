@@ -1,3 +1,4 @@
+#include "base/log_line.h"
 #include "unit/session/talk.h"
 
 enum { PIECE = 16 * 1024, VALUE = 300 * 1000, PEERS = 20 };
@@ -167,6 +168,16 @@ CASE(client_budget, transactions_count_and_all_finish)
     talk_end(&talk);
 }
 
+static uint32_t logged_closes;
+
+static void
+count_closes(enum log_level level, const char *text)
+{
+    logged_closes += level == LOG_LEVEL_WARNING &&
+                     strstr(text, "Closed client id=") != NULL &&
+                     strstr(text, "maxmemory-clients") != NULL;
+}
+
 CASE(client_budget, only_subscribers_that_do_not_read_are_closed)
 {
     struct talk_peer *peers[6], *publisher;
@@ -174,6 +185,7 @@ CASE(client_budget, only_subscribers_that_do_not_read_are_closed)
     struct talk talk;
 
     start(&talk);
+    log_set_sink(count_closes);
     publisher = talk_open(&talk, 0);
     for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
         peers[i] = talk_open(&talk, 0);
@@ -189,8 +201,77 @@ CASE(client_budget, only_subscribers_that_do_not_read_are_closed)
         cr_assert(METRIC(client_buffers_bytes) < 4 << 20);
     }
     cr_expect(eq(u64, METRIC(evicted_clients), 4));
+    cr_expect(eq(u32, logged_closes, 1));
+    log_set_sink(NULL);
     cr_expect(peers[0]->session != NULL && peers[1]->session != NULL);
     cr_expect(peers[0]->heard.used > 100 * 20000);
+    buf_deinit(&line);
+    talk_end(&talk);
+}
+
+/* Their sockets take something only once a second. */
+CASE(client_budget, steady_readers_outlast_urgent_pressure)
+{
+    static const char *const openings[] = {
+        "PING\r\n", "HELLO 3\r\nCLIENT TRACKING on\r\n", "SUBSCRIBE news\r\n"};
+    struct talk_peer *peers[ARRAY_LEN(openings)], *holder, *other;
+    struct buf message = large_request("*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n");
+    struct talk talk;
+
+    start(&talk);
+    other = talk_open(&talk, 0);
+    SAYS(other, "SETRANGE big 299999 x\r\nSETRANGE huge 3999999 x\r\n",
+         ":300000\r\n:4000000\r\n");
+    for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
+        peers[i] = talk_open(&talk, 0);
+        (void)talk_say(&talk, peers[i], openings[i]);
+        peers[i]->takes = 0;
+        if (i < 2) talk_bytes(peers[i], "GET big\r\n", 9);
+    }
+    talk_bytes(other, message.data, message.used);
+    worker_turn_end(other->worker);
+    holder = talk_open(&talk, 0);
+    SAYS(holder, "CLIENT NO-EVICT on\r\n", "+OK\r\n");
+    holder->takes = 0;
+    talk_bytes(holder, "GETDEL huge\r\n", 13);
+    for (uint32_t round = 0; round < 5; round++) {
+        pass_ticks(&talk, 10);
+        cr_assert(METRIC(client_buffers_bytes) > 4 << 20);
+        cr_assert(eq(u64, METRIC(evicted_clients), 0));
+        for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
+            peers[i]->takes = 5000;
+            talk_flush(peers[i]);
+            peers[i]->takes = 0;
+        }
+    }
+    pass_ticks(&talk, 30);
+    cr_expect(eq(u64, METRIC(evicted_clients), ARRAY_LEN(peers)));
+    buf_deinit(&message);
+    talk_end(&talk);
+}
+
+CASE(client_budget, unread_invalidations_are_bounded_like_messages)
+{
+    struct talk_peer *writer;
+    struct buf line = {0};
+    struct talk talk;
+
+    start(&talk);
+    writer = talk_open(&talk, 0);
+    for (int i = 0; i < 5; i++) {
+        struct talk_peer *peer = talk_open(&talk, 0);
+
+        (void)talk_say(&talk, peer, "HELLO 3\r\nCLIENT TRACKING on BCAST\r\n");
+        peer->takes = 0;
+    }
+    buf_must_printf(&line, "INCR %020000d\r\n", 0);
+    for (int i = 0; i < 100; i++) {
+        talk_bytes(writer, line.data, line.used);
+        worker_turn_end(writer->worker);
+        talk_settle(&talk);
+        cr_assert(METRIC(client_buffers_bytes) < 4 << 20);
+    }
+    cr_expect(METRIC(evicted_clients) >= 4);
     buf_deinit(&line);
     talk_end(&talk);
 }

@@ -25,11 +25,19 @@ value_of(const struct gathered *node, enum setting id)
                : settings_default(id);
 }
 
-/* A node that is still starting has not taken the ring's values yet. */
+static bool
+implies_log(const struct gathered *status)
+{
+    return value_bool(status->answer, "save_implies_log");
+}
+
+/* A node that is still starting has not taken the ring's values yet. Under save
+ * rules, appendonly shows whether there is a log, not what the files say. */
 static bool
 takes_part(const struct gathered *status, enum setting id)
 {
     if (id == SETTING_MAXMEMORY) return !value_bool(status->answer, "small");
+    if (id == SETTING_APPENDONLY) return !implies_log(status);
     return settings_scope(id) != FOR_RING ||
            !value_bool(status->answer, "loading");
 }
@@ -74,14 +82,33 @@ differs(const struct gather *status, const struct gathered *nodes,
     return false;
 }
 
+/* Return true if save rules give one node a log, and another has neither. The
+ * previous release has no rules by default, so its nodes do not count. */
+static bool
+differs_in_save(const struct gather *status, const struct gathered *nodes)
+{
+    bool has_log = false, has_none = false;
+
+    for (uint32_t i = 0; i < status->count; i++) {
+        has_log |= implies_log(&status->nodes[i]);
+        has_none |=
+            value_find(status->nodes[i].answer, "save_implies_log") != NULL &&
+            !implies_log(&status->nodes[i]) &&
+            value_is(nodes[i].answer, "appendonly", "no") &&
+            value_is(nodes[i].answer, "save", "");
+    }
+    return has_log && has_none;
+}
+
 void
 status_settings_check(const struct gather *gather, const struct ctl *ctl,
                       struct buf *warning)
 {
-    const char *words[2 + SETTING_COUNT] = {"CONFIG", "GET"};
+    const char *words[2 + SETTING_COUNT] = {"CONFIG", "GET", "save"};
     struct gathered *nodes;
     uint32_t found = 0;
-    int count = 2;
+    bool are_shared = true;
+    int count = 3;
 
     if (gather->count < 2) return;
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
@@ -95,15 +122,20 @@ status_settings_check(const struct gather *gather, const struct ctl *ctl,
             gather_ask(&nodes[i], ctl, count, words);
     }
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
-        if (is_compared(id) && differs(gather, nodes, id))
-            buf_must_printf(warning, "%s%s",
-                            found++ == 0 ? "The nodes differ in " : ", ",
-                            settings_name(id));
+        if (id == SETTING_SAVE
+                ? !differs_in_save(gather, nodes)
+                : !is_compared(id) || !differs(gather, nodes, id))
+            continue;
+        buf_must_printf(warning, "%s%s",
+                        found++ == 0 ? "The nodes differ in " : ", ",
+                        settings_name(id));
+        are_shared &= settings_is_shared(id) || settings_scope(id) == FOR_RING;
     }
     if (found > 0)
-        buf_must_printf(warning,
-                        ". Make their files equal, or change all nodes for "
-                        "good with 'kula-ctl config set'.");
+        buf_must_printf(warning, ". Make their files equal%s.",
+                        are_shared ? ", or change all nodes for good with "
+                                     "'kula-ctl config set'"
+                                   : "");
     if (differs(gather, nodes, SETTING_MAXMEMORY))
         buf_must_printf(warning, " If the machines differ in size, give each a "
                                  "matching share with 'kula-ctl weight'.");

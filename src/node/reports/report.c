@@ -15,6 +15,7 @@
 #include "node/topology_host.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/server/info/info.h"
+#include "redis/command/server/save_rules.h"
 #include "storage/store/eviction/policy.h"
 
 static const char *const phases[] = {
@@ -594,7 +595,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 28 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 29 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -638,6 +639,8 @@ put_status(struct report *report)
     put_text(report, "refusal_code", finding_refusal_name(refusal.code));
     reply_bulk_str(report->reply, "removed_names");
     put_removed_names(report);
+    put_bool(report, "save_implies_log",
+             save_rules_imply_log(env->shared->settings));
 }
 
 void

@@ -7,6 +7,7 @@
 #include "node/node.h"
 #include "node/services/settings/eviction_rules.h"
 #include "node/services/settings/join_lines.h"
+#include "node/storage/save.h"
 
 void
 file_lines_show(const struct settings *settings, enum setting id,
@@ -121,6 +122,14 @@ is_running(const struct file_lines *lines, const struct node *node,
     return is_equal;
 }
 
+/* Save rules turn appendonly on whatever its line says, as documented. */
+static bool
+is_implied(const struct node *node, enum setting id)
+{
+    return id == SETTING_APPENDONLY && save_needs_log(node) &&
+           settings_int(node_shared(node)->settings, id) != 0;
+}
+
 /* overrides_report() explains a line that has a ring-wide value. */
 static void
 report_line(const struct file_lines *lines, const struct node *node,
@@ -131,7 +140,7 @@ report_line(const struct file_lines *lines, const struct node *node,
 
     if ((state == LINE_APPLIED &&
          (!lines->values[id].is_named || settings_moment(id) != MOMENT_LIVE)) ||
-        is_running(lines, node, id))
+        is_running(lines, node, id) || is_implied(node, id))
         return;
     switch (state) {
     case LINE_RESTART: add_name(&groups->restart, id); break;

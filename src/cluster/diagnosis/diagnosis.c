@@ -29,6 +29,21 @@ report_transactions(struct writer *writer)
 }
 
 static void
+say_disk_trouble(struct writer *writer)
+{
+    writer_say(writer, writer->input->has_failed_save
+                           ? " cannot save a snapshot"
+                           : " cannot write its commit log");
+    if (writer->input->lacks_permission) {
+        writer_say(writer, ": permission denied. Let its account write to its "
+                           "data directory.");
+    } else {
+        writer_say(writer, ". Repair its disk, or free space on it. See:");
+        buf_must_printf(&writer->command, "kula-ctl disk");
+    }
+}
+
+static void
 report_full(struct writer *writer, const struct diagnosis_member *self)
 {
     enum refusal refusal = writer->input->refusal;
@@ -62,10 +77,7 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
                    " has reached disk-max-bytes. Delete keys, add a node, or "
                    "restart it with a higher limit.");
     } else {
-        writer_say(writer,
-                   " cannot write its commit log. Repair its disk, or free "
-                   "space on it. See:");
-        buf_must_printf(&writer->command, "kula-ctl disk");
+        say_disk_trouble(writer);
     }
     writer_emit(writer, code, WRITES, slots);
 }

@@ -46,6 +46,8 @@ struct diagnosis_input {
     bool will_recover;        /* by itself; see topology/recovery.h */
     bool lacks_one_node;      /* see copies_lack_one_node() */
     enum refusal refusal;     /* of this node */
+    bool has_failed_save;     /* its REFUSAL_DISK is about a snapshot */
+    bool lacks_permission;    /* which is the cause of its REFUSAL_DISK */
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;
     int64_t ring_offset_ms; /* of the ring's time, ahead of this node's clock */

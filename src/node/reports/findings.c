@@ -20,11 +20,14 @@
 #include "node/services/service/control.h"
 #include "node/services/settings/eviction_rules.h"
 #include "node/sickness_host.h"
+#include "node/storage/save.h"
 #include "node/time/ring_time.h"
 #include "redis/command/prefix.h"
+#include "redis/command/server/save_rules.h"
 #include "ring/sets.h"
 #include "storage/index/indexes.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -311,6 +314,17 @@ check_eviction_rules(const struct node *node, struct output *output)
     put_finding(output, &finding);
 }
 
+static void
+find_disk_trouble(const struct node *node, struct diagnosis_input *input)
+{
+    const struct log *log = atomic_load(&node_shared(node)->log);
+    int error = log != NULL ? log_error(log) : 0;
+
+    input->has_failed_save = save_rules_have_failed(node_shared(node));
+    if (input->has_failed_save) error = save_error(node);
+    input->lacks_permission = error == EACCES || error == EPERM;
+}
+
 void
 findings_reply(const struct node *node, enum refusal refusal,
                struct reply *reply)
@@ -320,6 +334,7 @@ findings_reply(const struct node *node, enum refusal refusal,
     struct output output = {.reply = reply};
     size_t place = reply_defer(reply);
 
+    if (refusal == REFUSAL_DISK) find_disk_trouble(node, &input);
     if (ring != NULL && !atomic_load(&ring_shared(ring)->is_loading))
         input.map = ring_view_map(ring_view(ring));
     if (input.map != NULL) diagnose(ring, &input, &output);

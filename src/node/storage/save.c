@@ -33,6 +33,7 @@ struct saving {
     _Atomic bool has_fewer_copies; /* some prefix, than the ring */
     _Atomic bool is_refilling;     /* it began empty, and is not yet in sync */
     _Atomic bool has_run_full;     /* its log, during that refill */
+    _Atomic int error;
     /* Worker 0. */
     uint32_t wait_score; /* rises in ticks that find writers waiting */
     bool is_disk_slow;
@@ -277,6 +278,18 @@ imply_log(struct worker *worker)
 }
 
 /* ---- requests ---- */
+
+void
+save_note_error(struct node *node, int error)
+{
+    atomic_store(&state_of(node)->error, error);
+}
+
+int
+save_error(const struct node *node)
+{
+    return atomic_load(&state_of(node)->error);
+}
 
 /* Return true if a stop saves to the commit log, not to a snapshot. */
 static bool

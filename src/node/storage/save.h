@@ -56,6 +56,9 @@ bool save_is_log_useless(const struct node *node);
 /* Return true if writers have waited for the log for much of the last seconds.
  * Worker 0. */
 bool save_is_disk_slow(const struct node *node);
+/* The errno of the last snapshot, or 0. Any thread. */
+void save_note_error(struct node *node, int error);
+int save_error(const struct node *node);
 /* Begin the save that precedes a stop with these SHUTDOWN_* options. Return
  * false if none is needed; the caller then stops the node itself. */
 bool save_before_stop(struct node *node, int64_t options);

@@ -312,6 +312,7 @@ log_setup_make_temporary(struct log_setup *setup)
     if (log_disk_open(&setup->temporary, setup->dir_fd, SNAPSHOT_TEMPORARY) ==
         ERR_OK)
         return ERR_OK;
+    save_note_error(setup->node, errno);
     log_line(LOG_LEVEL_WARNING, "Cannot create the directory '%s': %s",
              SNAPSHOT_TEMPORARY, strerror(errno));
     return ERR_SYSTEM;
@@ -336,6 +337,7 @@ void
 log_setup_note_snapshot(struct log_setup *setup)
 {
     log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
+    save_note_error(setup->node, 0);
     setup->has_last_snapshot = save_rules_can_apply(node_shared(setup->node));
     /* A start would prefer the log that this run ended. */
     if (!log_setup_is_wanted(setup) &&
@@ -359,6 +361,7 @@ report_save(struct log_setup *setup)
     }
     log_stats(setup->log, &stats);
     if (error == 0) error = stats.snapshot_error;
+    save_note_error(setup->node, error);
     log_line(LOG_LEVEL_WARNING, "Cannot save a snapshot: %s",
              strerror(error != 0 ? error : ENOSPC));
 }

@@ -268,7 +268,7 @@ sum_up(struct log_load *load, const struct part *parts, uint32_t count)
     if (atomic_load(&load->is_stopping)) return ERR_STATE;
     if (is_full) return ERR_MEMORY;
     if (atomic_load(&load->has_discarded)) keep_discarded(load);
-    load->is_kept = tidy(load);
+    load->is_kept = log_disk_is_read_only(load->disk) || tidy(load);
     if (load->sets != NULL)
         finish_sets(load, unknown > 0 || is_unread || !load->is_kept);
     return ERR_OK;

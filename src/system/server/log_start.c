@@ -26,14 +26,33 @@
 #include <string.h>
 #include <unistd.h>
 
+/* Return true if the save rules begin a log once the node is back in its ring.
+ */
+static bool
+will_imply_log(const struct log_setup *setup, enum save_obstacle directory)
+{
+    return save_was_in_ring(setup->node) &&
+           save_rules_imply_log(setup->settings) &&
+           (directory == SAVE_UNHINDERED ||
+            (directory == SAVE_NO_LINKS &&
+             settings_is_set(setup->settings, SETTING_SAVE)));
+}
+
 static void
-tell_ignored(const struct log_setup *setup)
+tell_ignored(const struct log_setup *setup, enum save_obstacle directory)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    bool is_ignored;
 
     (void)log_survey_directory(setup->dir_fd, ".", setup->rdb.name);
-    if (log_survey_directory(setup->dir_fd, name, NULL) &&
-        !log_setup_is_wanted(setup)) {
+    is_ignored = log_survey_directory(setup->dir_fd, name, NULL) &&
+                 !log_setup_is_wanted(setup);
+    if (is_ignored && will_imply_log(setup, directory)) {
+        log_line(LOG_LEVEL_NOTICE,
+                 "The last run did not keep the commit log in '%s', so it is "
+                 "out of date. A new one replaces it, with the ring's keys",
+                 name);
+    } else if (is_ignored) {
         log_line(LOG_LEVEL_WARNING,
                  "appendonly is no: the commit log in '%s' is not loaded, and "
                  "CONFIG SET appendonly yes, or a save rule in a ring, will "
@@ -199,22 +218,34 @@ plan_snapshots(struct log_setup *setup, enum save_obstacle directory)
     if (has_snapshot && is_in_ring) snapshot_dir_end_autoload(setup->dir_fd);
 }
 
-/* Recovery may rename and truncate files, so it works on links to them. */
+/* Recovery may rename and truncate files, so it works on links to them. Where
+ * none can be made, it only reads the snapshot. */
 static int
-link_snapshot(struct log_setup *setup)
+open_snapshot_once(struct log_setup *setup, enum save_obstacle directory)
+{
+    if (directory == SAVE_UNHINDERED &&
+        log_setup_make_temporary(setup) == ERR_OK) {
+        if (snapshot_dir_link(setup->dir_fd, SNAPSHOT_TEMPORARY) == ERR_OK)
+            return ERR_OK;
+        log_setup_close(setup);
+    }
+    return log_disk_open_read_only(&setup->temporary, setup->dir_fd, SNAPSHOT);
+}
+
+static int
+open_snapshot(struct log_setup *setup, enum save_obstacle directory)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
     bool is_lasting = log_setup_is_wanted(setup);
-    int err =
-        is_lasting ? log_setup_remove(setup) : log_setup_make_temporary(setup);
+    int err = is_lasting ? log_setup_remove(setup)
+                         : open_snapshot_once(setup, directory);
 
-    if (err == ERR_OK)
-        err = snapshot_dir_link(setup->dir_fd,
-                                is_lasting ? name : SNAPSHOT_TEMPORARY);
+    if (err == ERR_OK && is_lasting)
+        err = snapshot_dir_link(setup->dir_fd, name);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING,
                  "cannot start: cannot load the directory '" SNAPSHOT
-                 "': %s; move it away to do without it",
+                 "': %s; correct that, or move it away to do without its keys",
                  strerror(errno));
         /* The next start must not take a part of it for the log. */
         if (is_lasting) log_setup_discard(setup);
@@ -342,7 +373,7 @@ log_start_prepare(struct log_setup *setup)
     plan_snapshots(setup, directory);
     err = begin_rdb(setup);
     if (err != ERR_OK) return err;
-    tell_ignored(setup);
+    tell_ignored(setup, directory);
     if (log_setup_is_wanted(setup)) err = log_setup_open_disk(setup);
     /* This run may end while it loads, and the log would then look abandoned.
      */
@@ -359,7 +390,7 @@ log_start_prepare(struct log_setup *setup)
         return ERR_STATE;
     }
     if (setup->loads_snapshot) {
-        err = link_snapshot(setup);
+        err = open_snapshot(setup, directory);
         return err == ERR_OK ? prepare_load(setup) : err;
     }
     if (!log_setup_is_wanted(setup)) return ERR_OK;

@@ -55,17 +55,12 @@ log_disk_open_segment(const struct log_disk *disk, uint64_t id, int flags)
 static int remove_snapshot(int data_fd, const char *name);
 
 int
-log_disk_open(struct log_disk **out, int dir_fd, const char *name)
+log_disk_open_read_only(struct log_disk **out, int dir_fd, const char *name)
 {
     struct log_disk *disk;
     int fd, event_fd, kept;
 
     *out = NULL;
-    if (mkdirat(dir_fd, name, 0700) == 0) {
-        if (fsync(dir_fd) < 0) return ERR_SYSTEM;
-    } else if (errno != EEXIST) {
-        return ERR_SYSTEM;
-    }
     fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return ERR_SYSTEM;
     event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -85,10 +80,31 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
     disk->is_snapshot =
         snapshot_dir_is_reserved(name) && strcmp(name, SNAPSHOT_TEMPORARY) != 0;
-    /* of a life that ended meanwhile: it would keep old segments on the disk */
-    if (!disk->is_snapshot) (void)remove_snapshot(dir_fd, SNAPSHOT_NEW);
+    disk->is_read_only = true;
     *out = disk;
     return ERR_OK;
+}
+
+int
+log_disk_open(struct log_disk **out, int dir_fd, const char *name)
+{
+    *out = NULL;
+    if (mkdirat(dir_fd, name, 0700) == 0) {
+        if (fsync(dir_fd) < 0) return ERR_SYSTEM;
+    } else if (errno != EEXIST) {
+        return ERR_SYSTEM;
+    }
+    if (log_disk_open_read_only(out, dir_fd, name) != ERR_OK) return ERR_SYSTEM;
+    (*out)->is_read_only = false;
+    /* of a life that ended meanwhile: it would keep old segments on the disk */
+    if (!(*out)->is_snapshot) (void)remove_snapshot(dir_fd, SNAPSHOT_NEW);
+    return ERR_OK;
+}
+
+bool
+log_disk_is_read_only(const struct log_disk *disk)
+{
+    return disk->is_read_only;
 }
 
 void
@@ -184,7 +200,8 @@ log_disk_check(struct log_disk *disk, bool *is_valid)
     manifest_deinit(disk->manifest);
     *is_valid = log_manifest_check(disk->dir_fd, disk->manifest);
     /* An outdated one must go before the files that show it is outdated. */
-    (void)log_manifest_save(disk->dir_fd, disk->manifest);
+    if (!disk->is_read_only)
+        (void)log_manifest_save(disk->dir_fd, disk->manifest);
     return disk->manifest;
 }
 

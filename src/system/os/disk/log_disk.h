@@ -36,6 +36,11 @@ uint64_t log_disk_id(const char *name); /* 0: not a segment's name */
  * ERR_SYSTEM: errno. */
 WARN_UNUSED int log_disk_open(struct log_disk **disk, int dir_fd,
                               const char *name);
+/* The same for a directory that exists and is only loaded. A load must then
+ * change nothing in it, and the thread must not be started. */
+WARN_UNUSED int log_disk_open_read_only(struct log_disk **disk, int dir_fd,
+                                        const char *name);
+bool log_disk_is_read_only(const struct log_disk *disk);
 void log_disk_free(struct log_disk *disk); /* stopped; NULL is fine */
 /* What is known of the log as a whole, over restarts: an empty file each. */
 enum log_disk_note {

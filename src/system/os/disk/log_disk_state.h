@@ -35,7 +35,7 @@ struct log_disk {
     int told_error;             /* what the server's log said last */
     uint64_t told_stays;        /* the same: a segment that stays */
     int told_large_error;       /* the same, since a segment was last made */
-    bool is_snapshot;
+    bool is_snapshot, is_read_only;
     _Atomic bool is_diverted;
     bool releases_pages;
     uint64_t

@@ -231,13 +231,14 @@ put_behaviour(bool is_cache, struct buf *out)
 {
     buf_must_printf(
         out, "\n%s",
-        is_cache
-            ? "# A cache: it evicts keys when it is full, and loses them "
-              "if all nodes stop.\n"
-              "maxmemory-policy allkeys-lru\n"
-              "save \"\"\n"
-            : "# Keep the commit log even while the ring has only one node.\n"
-              "appendonly yes\n");
+        is_cache ? "# A cache: it evicts keys when it is full, and loses them "
+                   "if all nodes stop.\n"
+                   "maxmemory-policy allkeys-lru\n"
+                   "save \"\"\n"
+                 : "# Without this line, a ring of one node would take "
+                   "snapshots, and a\n"
+                   "# crash would lose its latest writes.\n"
+                   "appendonly yes\n");
     buf_must_printf(
         out,
         "\n"

@@ -112,7 +112,7 @@ ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
 replicas {{ include "kula.copies" . }}
 include /run/kula/private/pod.conf
-{{- /* Without appendonly, a lone pod and an image of 1.0 would not load their log. */}}
+{{- /* Without appendonly, a lone pod would take only snapshots, and an image of 1.0 would keep nothing. */}}
 {{ .Values.persistence.enabled | ternary "appendonly yes" `save ""` }}
 {{- end }}
 

@@ -96,7 +96,11 @@ AS_IF([test "x$sanitize" = xno], [
   KULA_TRY_FLAGS([KULA_BASE_CFLAGS], [
     -fstack-protector-strong "-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"])
   KULA_TRY_LINK_FLAGS([KULA_LDFLAGS], [
-    -Wl,-z,relro -Wl,-z,now -Wl,--as-needed])
+    -Wl,-z,relro -Wl,-z,now -Wl,--as-needed -Wl,--build-id])
+  dnl Distributions make this the default, but GCC's own build does not.
+  AC_CHECK_DECL([__PIE__], [], [
+    KULA_TRY_FLAGS([KULA_BASE_CFLAGS], [-fPIE])
+    KULA_TRY_LINK_FLAGS([KULA_LDFLAGS], ["-fPIE -pie"])])
 ], [
   KULA_TRY_LINK_FLAGS([SANITIZE_FLAGS], ["-fsanitize=$sanitize"])
   AS_IF([test -z "$SANITIZE_FLAGS"],

@@ -7,13 +7,14 @@ its OOM killer.
 
 import contextlib
 import json
+import re
 import shutil
 import tarfile
 
 import podman
 from conda_forge import find_programs
 from control_plane import SERVICE_NETWORK, ControlPlane
-from harness import wait_for
+from harness import run, wait_for
 from private_machine import ADDRESS
 
 PAUSE = "localhost/pause:latest"
@@ -83,8 +84,13 @@ def add_variant(machine, image, tag, programs):
     folder.mkdir()
     for program in programs:
         shutil.copy(program, folder)
+        # The image's Debian may have another version of hiredis than the host.
+        for library in re.findall(r"=> (\S*/libhiredis\S*)",
+                                  run("ldd", program).stdout):
+            shutil.copy(library, folder)
     (folder / "Dockerfile").write_text(
-        f"FROM {podman.IMAGE}\nCOPY kula-* /usr/bin/\n")
+        f"FROM {podman.IMAGE}\nCOPY kula-* /usr/bin/\n"
+        "COPY libhiredis* /usr/lib/\n")
     machine.run("podman", "load", "-i", image)
     machine.run("podman", "build", "--pull-never", "-t", name, folder)
     machine.run("podman", "save", "-o", f"{tag}.tar", name)

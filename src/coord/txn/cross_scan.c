@@ -191,6 +191,7 @@ cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call)
         if (keys[count] == KEY_SET_NONE || !cross_place_key(cross, keys[count]))
             return;
     }
+    /* cppcheck-suppress uninitvar ; it reads only the first count keys */
     cross_lease_some(cross, keys, count);
     if (cross->ending == CROSS_RESTART || cross->ending == CROSS_LOCKED ||
         (cross->ending == CROSS_RETRY && cross->has_committed))

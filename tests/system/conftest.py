@@ -1,5 +1,6 @@
 """Fixtures that start servers and remove them after each test."""
 
+import contextlib
 import re
 import shutil
 import sys
@@ -15,6 +16,7 @@ from certificates import Authority  # noqa: E402
 from harness import CRASH, SERVER, Node, Ring, lasting_ring  # noqa: E402
 from redis_peer import REDIS, Redis  # noqa: E402
 from redis_py import keep_error_codes  # noqa: E402
+from resident import sampling  # noqa: E402
 
 keep_error_codes()
 
@@ -105,6 +107,19 @@ def make_ring(make_node):
 def start_ring(make_ring):
     """start_ring(count, *options, relay=False) returns a healthy Ring."""
     return lambda *arguments, **more: make_ring(*arguments, **more).start()
+
+
+@pytest.fixture(params=["no-log",
+                        pytest.param("defaults", marks=pytest.mark.full)])
+def measured_ring(make_ring, request):
+    """As make_ring, for tests of peak(). Each of them runs twice, because the
+    peak is exact only without a log."""
+    if request.param == "no-log":
+        yield lambda *arguments: make_ring(*arguments, "--save", "")
+        return
+    with contextlib.ExitStack() as stack:
+        yield lambda *arguments: stack.enter_context(
+            sampling(make_ring(*arguments)))
 
 
 @pytest.fixture(scope="session")

@@ -9,8 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import wait_for
+from resident import peak
 from resp import Client, command
-from test_container_memory import CACHE, MIB, confine, fill, peak
+from test_container_memory import CACHE, MIB, confine, fill
 
 LIMIT = 256 * MIB
 VALUE = os.urandom(900_000)
@@ -19,9 +20,8 @@ pytestmark = pytest.mark.full
 
 
 @pytest.fixture
-def cache(make_ring, size):
-    # The peak would include mapped pages of a log, which the kernel can drop.
-    ring = make_ring(size, *CACHE, "--save", "")
+def cache(measured_ring, size):
+    ring = measured_ring(size, *CACHE)
     for node in ring:
         confine(node, LIMIT)
     fill(ring.start()[0], LIMIT)

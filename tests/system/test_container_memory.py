@@ -11,13 +11,12 @@ import pytest
 import redis
 
 from harness import SERVER, pairs, run, wait_for
+from resident import peak
 from resp import Client, command
 
 MIB = 1 << 20
 LIMIT = 192 * MIB
 CACHE = "--maxmemory-policy", "allkeys-lru"
-# peak() cannot tell how much of the peak was the cached pages of a log.
-NO_LOG = "--save", ""
 WRITE_MANY = "for i = 1, ARGV[2] do redis.call('SET', 'k' .. i, ARGV[1]) end"
 # A script that calls INFO is run by its client's node, as a transaction.
 PREFIXES = "", "redis.call('INFO', 'none') "
@@ -55,10 +54,6 @@ def fill(node, size=LIMIT):
         pipeline.execute()
 
 
-def peak(node):
-    return node.memory("VmHWM") - node.memory("RssFile")
-
-
 def slot(node, key):
     return pairs(node.call("KULA.RING", "KEY", key))["slot"]
 
@@ -75,9 +70,9 @@ def attempt(node, *command):
     return None
 
 
-def with_spare(make_ring, limit=LIMIT):
+def with_spare(measured_ring, limit=LIMIT):
     """Three owners and a spare, unstarted."""
-    ring = make_ring(4, *CACHE, *NO_LOG)
+    ring = measured_ring(4, *CACHE)
     ring[3].options += ["--ring-role", "spare"]
     for node in ring:
         confine(node, limit)
@@ -85,8 +80,8 @@ def with_spare(make_ring, limit=LIMIT):
 
 
 @pytest.fixture
-def full_ring(make_ring):
-    ring = with_spare(make_ring).start()
+def full_ring(measured_ring):
+    ring = with_spare(measured_ring).start()
     fill(ring[0])
     return ring
 
@@ -122,8 +117,8 @@ def test_a_full_ring_takes_a_large_delete(full_ring):
 
 
 @pytest.mark.full
-def test_a_large_key_moves_between_nearly_full_nodes(make_ring):
-    ring = make_ring(3, "--maxmemory", "400mb", *NO_LOG)
+def test_a_large_key_moves_between_nearly_full_nodes(measured_ring):
+    ring = measured_ring(3, "--maxmemory", "400mb")
     value = os.urandom(12 * MIB)
     for node in ring:
         confine(node, 112 * MIB)
@@ -153,7 +148,9 @@ def test_a_script_with_many_values_is_undone(full_ring, prefix):
 def test_a_large_script_works_just_after_a_flush(full_ring):
     node, value = full_ring[0], os.urandom(1_000_000)
     script = "for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1]) end"
-    keys = [f"{{k}}{key}" for key in range(72)]
+    # Each value is also in the entry, and in the frame for a commit log.
+    copies = 2 + node.info()["aof_enabled"]
+    keys = [f"{{k}}{key}" for key in range(144 // copies)]
     node.call("FLUSHALL", "SYNC")
     wait_for(lambda: all(each.info()["used_memory"] < LIMIT / 8
                          for each in full_ring))
@@ -179,9 +176,9 @@ def test_a_script_fails_only_for_memory_that_it_keeps(make_node):
 
 
 @pytest.mark.full
-def test_what_containers_of_512_mib_take(make_ring):
+def test_what_containers_of_512_mib_take(measured_ring):
     limit, value = 512 * MIB, os.urandom(80 * MIB)
-    ring = with_spare(make_ring, limit).start()
+    ring = with_spare(measured_ring, limit).start()
     assert attempt(ring[0], "SET", "large", value) is None
     ring[0].call("DEL", "large")
     fill(ring[0], limit)
@@ -193,10 +190,10 @@ def test_what_containers_of_512_mib_take(make_ring):
 
 
 @pytest.mark.full
-def test_large_writes_that_arrive_together_take_turns(make_ring):
+def test_large_writes_that_arrive_together_take_turns(measured_ring):
     """So they do on a busy machine, where all senders count as slow."""
     limit, value = 512 * MIB, os.urandom(4 * MIB)
-    ring = with_spare(make_ring, limit).start()
+    ring = with_spare(measured_ring, limit).start()
     fill(ring[0], limit)
     clients = [Client(ring[key % 3].connect()) for key in range(30)]
     for key, client in enumerate(clients):
@@ -208,8 +205,8 @@ def test_large_writes_that_arrive_together_take_turns(make_ring):
 
 
 @pytest.mark.full
-def test_a_follower_divides_its_memory_among_its_primaries(make_ring):
-    ring, value = make_ring(5, *CACHE, *NO_LOG), os.urandom(7 * MIB)
+def test_a_follower_divides_its_memory_among_its_primaries(measured_ring):
+    ring, value = measured_ring(5, *CACHE), os.urandom(7 * MIB)
     for node in ring:
         confine(node, 128 * MIB)
     fill(ring.start()[0], 256 * MIB)
@@ -246,8 +243,8 @@ def test_concurrent_large_writes_stay_within_the_containers(full_ring):
 
 
 @pytest.mark.full
-def test_a_primary_spares_a_follower_with_a_smaller_container(make_ring):
-    ring = make_ring(3, "--maxmemory", "200mb", *NO_LOG)
+def test_a_primary_spares_a_follower_with_a_smaller_container(measured_ring):
+    ring = measured_ring(3, "--maxmemory", "200mb")
     confine(ring[2], 100 * MIB)
     ring.start()
     fill(ring[0], 60 * MIB)
@@ -306,7 +303,7 @@ def test_a_load_that_outgrows_the_container_names_the_cure(make_node):
 
 @pytest.mark.full
 def test_a_refill_that_outgrows_the_container_names_the_cure(make_ring):
-    ring = make_ring(3, "--maxmemory", "200mb", *NO_LOG).start()
+    ring = make_ring(3, "--maxmemory", "200mb", "--save", "").start()
     fill(ring[0], 100 * MIB)
     ring[2].kill()
     confine(ring[2], 64 * MIB).start()

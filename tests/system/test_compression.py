@@ -67,11 +67,9 @@ def read_all(node, count):
 
 def charged_bytes(node):
     """The program's own pages count against maxmemory too."""
-    status = Path(f"/proc/{node.process.pid}/status").read_text()
     info = node.info("default")
     assert not info["evicted_keys"]
-    return info["used_memory"] + (
-        int(re.search(r"RssFile:\s*(\d+)", status)[1]) << 10)
+    return info["used_memory"] + node.resident(named="/")
 
 
 def fill(nodes):

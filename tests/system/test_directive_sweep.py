@@ -34,7 +34,8 @@ NEEDS = {"cluster-replica-port": ["cluster-client-port"],
 BY_KIND = {"WORDS": "127.0.0.1 127.0.0.2", "ADDRESS": "localhost",
            "OCTAL": "700", "DECIMAL": "7", "REPLICAS": "2", "EVENTS": "gE",
            "OOM_VALUES": "1 200 800", "SAVE": "3600 1000000",
-           "PERCENTILES": "50 90", "SUBNETS": "r0 10.0.0.0/8",
+           "PERCENT": "10%", "PERCENTILES": "50 90",
+           "SUBNETS": "r0 10.0.0.0/8",
            "OUTPUT_LIMITS": "normal 0 0 0 slave 0 0 0 pubsub 0 0 0",
            **dict.fromkeys(("TEXT", "NAME", "FILE_NAME", "OTHER"), "edited")}
 

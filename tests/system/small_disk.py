@@ -23,13 +23,17 @@ def small_disks(nodes, mib):
         yield
 
 
+def take_space(node, size):
+    """Grow another program's file on the node's disk."""
+    with open(node.dir / "other", "ab") as file:
+        if size > 0:
+            os.posix_fallocate(file.fileno(), file.tell(), size)
+
+
 def leave_free(node, size):
     """Make another program's file leave at most so many bytes of the disk."""
     disk = os.statvfs(node.dir)
-    taken = disk.f_bavail * disk.f_frsize - size
-    with open(node.dir / "other", "ab") as file:
-        if taken > 0:
-            os.posix_fallocate(file.fileno(), file.tell(), taken)
+    take_space(node, disk.f_bavail * disk.f_frsize - size)
 
 
 def status_text(node):

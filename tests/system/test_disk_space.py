@@ -13,7 +13,7 @@ import redis
 from admin_port import AdminPort
 from harness import wait_for
 from production_ring import production_ring
-from small_disk import MIB, leave_free, small_disks, status_text
+from small_disk import MIB, leave_free, small_disks, status_text, take_space
 from test_sick import leads, primary_first
 from values import size_of, value_of, write_commands
 
@@ -256,8 +256,8 @@ def test_a_crowded_tier_hands_over_and_evicts_nothing(make_ring, kind):
 
         def crowd():
             """Take some space, and wait until the node has measured it."""
-            disk, before = os.statvfs(crowded.dir), capacity()
-            leave_free(crowded, disk.f_bavail * disk.f_frsize - 3 * MIB)
+            before = capacity()
+            take_space(crowded, 3 * MIB)
             write(5)
             wait_for(lambda: capacity() < before - MIB)
             return "is short of disk space" in crowded.log()

@@ -6,6 +6,7 @@
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/stop.h"
+#include "node/storage/disk_limit.h"
 #include "redis/command/server/save.h"
 #include "redis/command/server/save_rules.h"
 #include "storage/log/room.h"
@@ -32,7 +33,7 @@ struct saving {
     enum save_obstacle directory;
     _Atomic bool has_fewer_copies; /* some prefix, than the ring */
     _Atomic bool is_refilling;     /* it began empty, and is not yet in sync */
-    _Atomic bool has_run_full;     /* its log, during that refill */
+    _Atomic bool lacks_space;      /* its log, during that refill */
     _Atomic int error;
     /* Worker 0. */
     uint32_t wait_score; /* rises in ticks that find writers waiting */
@@ -164,7 +165,7 @@ save_needed_log(const struct node *node)
 bool
 save_is_log_useless(const struct node *node)
 {
-    return atomic_load(&state_of(node)->has_run_full) &&
+    return atomic_load(&state_of(node)->lacks_space) &&
            settings_is_computed(node_shared(node)->settings,
                                 SETTING_APPENDONLY);
 }
@@ -214,11 +215,13 @@ watch_log(struct node *node)
         (has_recovered(node) || (is_full && save_is_in_ring(node))))
         atomic_store(&saving->is_recovering, false);
     if (atomic_load(&saving->is_refilling)) {
-        if (is_full) {
-            atomic_store(&saving->has_run_full, true);
-        } else if (has_recovered(node)) {
+        if (!is_full && has_recovered(node)) {
             atomic_store(&saving->is_refilling, false);
-            atomic_store(&saving->has_run_full, false);
+            atomic_store(&saving->lacks_space, false);
+        } else if (is_full ||
+                   (is_kept && disk_limit_warning(node, UINT64_MAX) != NULL)) {
+            /* An operator may roll back as soon as the status warns. */
+            atomic_store(&saving->lacks_space, true);
         }
     }
     /* A disk tier is meant to run at the speed of its disk. */

@@ -49,7 +49,7 @@ bool save_needs_log(const struct node *node);
 /* Return true if the last tick needed one. Only a tick ends an implied log, so
  * that one CONFIG SET can replace a rule by appendonly. */
 bool save_needed_log(const struct node *node);
-/* Return true if the node began empty, and its disk filled before it was in
+/* Return true if the node began empty, and its disk ran short before it was in
  * sync. Such an implied log must neither delay a stop nor outlast it: the
  * previous release would load it, and never catch up either. */
 bool save_is_log_useless(const struct node *node);

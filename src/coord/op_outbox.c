@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/glob.h"
 #include "base/hash.h"
+#include "bus/wire.h"
 #include "cluster/replication/host/access.h"
 #include "cluster/replication/log/pin.h"
 #include "coord/coord_link.h"
@@ -20,6 +21,8 @@ enum {
     EVENTS = ITEM_BIT(ITEM_EVENT),
     INVALIDATIONS = ITEM_BIT(ITEM_INVALIDATE),
     FLUSHES = ITEM_BIT(ITEM_FLUSH),
+    CHANNELS_TAG = 0xfe, /* no reply begins with it */
+    CHANNELS_BYTES_MAX = 64 * 1024,
 };
 
 static void
@@ -118,10 +121,10 @@ report_command(struct coord *coord, enum gap_cause cause,
     }
 }
 
-/* A batch has no messages, because a command that publishes runs alone. */
+/* For an entry that does not name its channels, as below level 13. */
 static void
-report_messages(struct coord *coord, enum gap_cause cause,
-                const struct cmd_call *call)
+guess_messages(struct coord *coord, enum gap_cause cause,
+               const struct cmd_call *call)
 {
     struct named_command command = {call->spec, call->args, call->arg_count, 0};
     struct packed_reader reader;
@@ -134,27 +137,105 @@ report_messages(struct coord *coord, enum gap_cause cause,
     }
 }
 
-void
-op_outbox_rejoin(struct coord *coord, struct op *op,
-                 const struct cmd_call *call, const struct local_set *local)
+/* A batch has no messages, because a command that publishes runs alone. */
+static bool
+may_have_messages(const struct cmd_call *call)
 {
+    return call->spec->run == packed_run || nested_is_script(call->spec);
+}
+
+/* Return false if they are too many, or without memory. */
+static bool
+list_channels(struct bytes outbox, struct buf *gaps)
+{
+    struct item item, gap = {0};
+
+    while (item_read(&outbox, &item) == ITEM_READ) {
+        if (item.type != ITEM_MESSAGE ||
+            (gaps->used > 0 && item.tag == gap.tag &&
+             bytes_equal(item.name, gap.name)))
+            continue;
+        gap =
+            (struct item){.type = ITEM_GAP, .tag = item.tag, .name = item.name};
+        if (gaps->used + gap.name.size > CHANNELS_BYTES_MAX ||
+            !item_put(gaps, &gap))
+            return false;
+    }
+    return true;
+}
+
+struct bytes
+op_outbox_logged_reply(const struct cmd_call *call, struct bytes reply,
+                       struct buf *scratch)
+{
+    struct buf gaps = {0};
+
+    if (LIKELY(!may_have_messages(call)) || reply.size == 0 ||
+        !cmd_has_level(call->env->shared, FEATURE_LEVEL_13))
+        return reply;
+    /* Without the list, a resend falls back on guess_messages(). */
+    if (list_channels(buf_bytes(&call->env->outbox), &gaps) &&
+        buf_reserve(scratch, 1 + 10 + gaps.used + reply.size) == ERR_OK) {
+        wire_put_u8(scratch, CHANNELS_TAG);
+        wire_put_bytes(scratch, buf_bytes(&gaps));
+        wire_put_raw(scratch, reply);
+        reply = buf_bytes(scratch);
+    }
+    buf_deinit(&gaps);
+    return reply;
+}
+
+static void
+report_messages(struct coord *coord, enum gap_cause cause,
+                const struct cmd_call *call, struct bytes *gaps)
+{
+    struct item gap;
+
+    if (gaps == NULL) guess_messages(coord, cause, call);
+    while (gaps != NULL && item_read(gaps, &gap) == ITEM_READ)
+        send_gap(coord, cause, gap.tag, gap.name);
+}
+
+/* Return false if `logged` has no list of channels. */
+static bool
+split_logged(struct bytes logged, struct bytes *gaps, struct bytes *reply)
+{
+    struct wire_reader reader = wire_reader(logged);
+
+    if (wire_u8(&reader) != CHANNELS_TAG) return false;
+    *gaps = wire_bytes(&reader);
+    *reply = wire_rest(&reader);
+    return !reader.is_bad;
+}
+
+struct bytes
+op_outbox_rejoin(struct coord *coord, struct op *op,
+                 const struct cmd_call *call, const struct local_set *local,
+                 struct bytes logged)
+{
+    struct bytes gaps, reply;
+    bool has_list =
+        may_have_messages(call) && split_logged(logged, &gaps, &reply);
+    /* Unless the primary sends them, they were in the reply that is lost. */
+    enum gap_cause cause =
+        op->set.publishes_in_log ? GAP_INHERITED : GAP_DROPPED;
     bool is_inherited = op->set.request.since != rset_info(local->log).tenure;
     struct lane_author author;
 
     if (is_inherited &&
         (notify_listening(coord->env) & ~(uint32_t)HUB_TRACKING))
         send_gap(coord, GAP_INHERITED, GAP_ANY_EVENT, BYTES_LIT(""));
-    if (!op->set.publishes_in_log) { /* they were in the reply that is lost */
-        report_messages(coord, GAP_DROPPED, call);
-        return;
-    }
-    if (is_inherited) report_messages(coord, GAP_INHERITED, call);
+    if (is_inherited || !op->set.publishes_in_log)
+        report_messages(coord, cause, call, has_list ? &gaps : NULL);
+    if (!has_list) reply = logged;
+    if (!op->set.publishes_in_log) return reply;
     author = author_of(coord, op, local);
     ASSERT(op->place == NULL);
     op->place = lanes_join(coord->env->shared->hub, author.request);
     (void)item_put(&op->outbox, &(struct item){.type = ITEM_TENURE,
                                                .client = author.generation,
                                                .number = author.tenure});
+    return reply;
 }
 
 static bool

@@ -22,11 +22,20 @@
 #include "coord/state.h"
 #include "redis/pubsub/lanes.h"
 
+/* Return what the call's entry stores as its reply. From level 13, a script's
+ * or transaction's reply follows the channels on which it has published:
+ *
+ *     u8 0xfe | bytes: an ITEM_GAP for each channel | reply
+ *
+ * The result may lie in `scratch`, which starts empty. The caller frees it. */
+struct bytes op_outbox_logged_reply(const struct cmd_call *call,
+                                    struct bytes reply, struct buf *scratch);
 /* An earlier attempt has run. Its messages and events may be on their way, or
- * lost, and the log does not have them. */
-void op_outbox_rejoin(struct coord *coord, struct op *op,
-                      const struct cmd_call *call,
-                      const struct local_set *local);
+ * lost, and the log does not have them. Return the reply within `logged`. */
+struct bytes op_outbox_rejoin(struct coord *coord, struct op *op,
+                              const struct cmd_call *call,
+                              const struct local_set *local,
+                              struct bytes logged);
 /* After op_outbox_finish(), with publishes_in_log or OP_DELEGATED: return true
  * if the reply may leave. `receipt` starts as zero, and is kept between calls.
  */

@@ -219,10 +219,19 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
                      or process.poll() is not None, name)
             assert process.poll() is None, name
 
+    def quiet_subscribers():
+        """Celery's control channel and RQ's command channel are at the worker's
+        node. A client that reconnects gets a new id."""
+        return {each["id"] for each in ring[1].client().client_list()
+                if "P" in each["flags"]}
+
     with contextlib.ExitStack() as stack:
         processes = {
             name: stack.enter_context(application(command, ring[:2], 0, 20))
             for name, (command, _) in STEADY.items()}
+        await_jobs()
+        wait_for(lambda: len(quiet_subscribers()) >= 3)
+        subscribers = quiet_subscribers()
         for fault in range(30):
             node = ring[2 + fault % 3]
             await_jobs()
@@ -235,6 +244,7 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
                 await_jobs()
                 node.resume()
             ring.wait_healthy()
+            assert subscribers <= quiet_subscribers()
         client.set("stop", 1)
 
 

@@ -6,12 +6,12 @@
 void
 debts_file_save(struct hub *hub, const struct node_effects *effects)
 {
-    uint8_t file[HUB_DEBTS_BYTES];
+    struct hub_debts_file file;
 
-    if (!hub_begin_saving_debts(hub, file)) return;
+    if (!hub_begin_saving_debts(hub, &file)) return;
     /* As with the ceiling, a failure is logged and clients are still served. */
     (void)effects->save(effects->self, NODE_FILE_DEBTS,
-                        bytes_of(file, sizeof(file)));
+                        bytes_of(&file, sizeof(file)));
     hub_end_saving_debts(hub);
 }
 

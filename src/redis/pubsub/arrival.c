@@ -45,13 +45,14 @@ add_mark(struct hub_peer *peer, uint64_t serial)
 }
 
 void
-arrival_mark(struct hub *hub, struct hub_peer *peer,
+arrival_mark(struct hub *hub, struct hub_peer *peer, struct bytes channel,
              struct hub_receipt *receipt)
 {
     if (peer->is_far || !feed_is_open(&peer->feed)) {
-        debts_incur(hub, peer, receipt);
+        debts_incur_message(hub, peer, channel, receipt);
         return;
     }
+    debts_note_message(hub, peer, channel);
     add_mark(peer, hub->item_serial);
     receipt->serial = hub->item_serial;
     receipt->peers |= hub_peer_bit(peer);
@@ -183,9 +184,9 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
         if (lacks(peer, receipt)) {
             missing |= hub_peer_bit(peer);
             must_wait |= is_awaited(peer, wait);
-            if (!is_awaited(peer, wait)) debts_incur(hub, peer, NULL);
+            if (!is_awaited(peer, wait)) debts_incur(hub, peer);
         }
-        if (debts_hold_replies(peer)) {
+        if (debts_hold_replies(hub, peer, receipt->serial)) {
             missing |= hub_peer_bit(peer);
             must_wait = true;
         }

@@ -8,7 +8,10 @@
  * begins that peer's feed with GAP_FORMER_RUN.
  *
  * The file has a bit for each node's number. No node has the number 0, so that
- * bit says whether messages are owed, or only keyspace events.
+ * bit says whether messages are owed, or only keyspace events. A filter of the
+ * messages' channels follows. All peers share it, and it grows until no message
+ * is owed. So if a write of the file is torn, each sector still has the bits of
+ * all acknowledged messages.
  */
 #include "redis/pubsub/hub_state.h"
 
@@ -62,17 +65,60 @@ incur(struct hub *hub, struct hub_peer *peer, enum debt_kind kind)
     hub_route_ship_soon(hub);
 }
 
-void
-debts_incur(struct hub *hub, struct hub_peer *peer, struct hub_receipt *receipt)
+static void
+add_channel(struct hub *hub, struct bytes name, bool is_prefix)
 {
+    if (!channel_filter_add(&hub->debts.channels, name, is_prefix)) return;
+    hub->debts.has_grown = true;
+    atomic_store(&hub->signals->must_save, true);
+    hub_route_ship_soon(hub);
+}
+
+/* The marks of loss.c show the topics of a new debt. debts_note_message() adds
+ * those of later messages. */
+void
+debts_incur(struct hub *hub, struct hub_peer *peer)
+{
+    struct peer_debt *debt = &peer->debt;
+    bool is_new = peer->is_member && debt->owed != DEBT_MESSAGES;
+    struct chain *link;
+
     incur(hub, peer, DEBT_MESSAGES);
-    if (receipt == NULL || !debts_hold_replies(peer)) return;
+    if (!is_new) return;
+    /* The file may still have an earlier debt, with other channels. */
+    if (debt->saving == DEBT_MESSAGES) debt->saving = DEBT_EVENTS;
+    if (debt->saved == DEBT_MESSAGES) debt->saved = DEBT_EVENTS;
+    CHAIN_FOR(link, &peer->interests.interests) {
+        const struct interest *interest = INTEREST_IN_HOLDER(link);
+        const struct topic *topic = interest->topic;
+
+        if (topic->kind < TOPIC_PREFIX && interest->mark > peer->feed.acked)
+            add_channel(hub, hub_literal_head(topic),
+                        topic->kind == TOPIC_PATTERN);
+    }
+}
+
+void
+debts_note_message(struct hub *hub, const struct hub_peer *peer,
+                   struct bytes channel)
+{
+    if (peer->debt.owed == DEBT_MESSAGES) add_channel(hub, channel, false);
+}
+
+void
+debts_incur_message(struct hub *hub, struct hub_peer *peer,
+                    struct bytes channel, struct hub_receipt *receipt)
+{
+    debts_incur(hub, peer);
+    debts_note_message(hub, peer, channel);
+    if (!debts_hold_replies(hub, peer, hub->item_serial)) return;
     receipt->serial = hub->item_serial;
     receipt->peers |= hub_peer_bit(peer);
 }
 
 void
-debts_incur_unknown(struct hub *hub, struct hub_receipt *receipt)
+debts_incur_unknown(struct hub *hub, struct bytes channel,
+                    struct hub_receipt *receipt)
 {
     int64_t now_ms = awake_ms(hub);
     struct chain *link;
@@ -81,7 +127,7 @@ debts_incur_unknown(struct hub *hub, struct hub_receipt *receipt)
         return;
     CHAIN_FOR(link, &hub->peers) {
         if (hub->waking.is_on || now_ms >= trusted_until_ms(PEER_OF(link)))
-            debts_incur(hub, PEER_OF(link), receipt);
+            debts_incur_message(hub, PEER_OF(link), channel, receipt);
     }
 }
 
@@ -141,7 +187,10 @@ review(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     if (debt->end == HUB_DISCARDED) debt->end = end_of(hub, peer);
     if (is_paid(peer) && now_ms >= debt->incurred_ms + quiet_ms)
         settle(hub, peer);
-    return debt->saved < debt->owed ? now_ms + POLL_MS : INT64_MAX;
+    return debt->saved < debt->owed || hub->debts.has_grown ||
+                   hub->debts.is_saving_growth
+               ? now_ms + POLL_MS
+               : INT64_MAX;
 }
 
 int64_t
@@ -177,15 +226,16 @@ hub_settle_debts(struct hub *hub)
 void
 hub_load_debts(struct hub *hub, struct bytes file)
 {
-    uint8_t *former = hub->debts.former;
+    struct hub_debts_file *former = &hub->debts.former;
 
     if (file.size == 0) return;
     lock_take(&hub->lock);
     ASSERT(chain_is_empty(&hub->peers));
-    memset(former, 0xff, HUB_DEBTS_BYTES);
-    if (file.size == HUB_DEBTS_BYTES) memcpy(former, file.data, file.size);
+    memset(former, 0xff, sizeof(*former));
+    if (file.size == sizeof(*former)) memcpy(former, file.data, file.size);
+    if (has_bit(former->nodes, 0)) hub->debts.channels = former->channels;
     for (size_t i = 0; i < HUB_DEBTS_BYTES; i++) {
-        if (former[i] != 0) hub_open_feeds(hub);
+        if (former->nodes[i] != 0) hub_open_feeds(hub);
     }
     lock_drop(&hub->lock);
 }
@@ -193,13 +243,14 @@ hub_load_debts(struct hub *hub, struct bytes file)
 /* A node that has joined behind a partition is not known here. So while there
  * is any debt, the file names all other numbers too. */
 bool
-hub_begin_saving_debts(struct hub *hub, uint8_t file[HUB_DEBTS_BYTES])
+hub_begin_saving_debts(struct hub *hub, struct hub_debts_file *file)
 {
+    uint8_t *nodes = file->nodes;
     enum debt_kind most = DEBT_NONE;
     struct chain *link;
 
     if (!atomic_exchange(&hub->signals->must_save, false)) return false;
-    memset(file, 0xff, HUB_DEBTS_BYTES);
+    memset(nodes, 0xff, HUB_DEBTS_BYTES);
     lock_take(&hub->lock);
     CHAIN_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
@@ -209,13 +260,18 @@ hub_begin_saving_debts(struct hub *hub, uint8_t file[HUB_DEBTS_BYTES])
         if (debt->saved > debt->saving) debt->saved = debt->saving;
         if (debt->owed > most) most = debt->owed;
         if (debt->owed == DEBT_NONE && peer->is_member)
-            file[peer->node / 8] &= (uint8_t) ~(1U << peer->node % 8);
+            nodes[peer->node / 8] &= (uint8_t) ~(1U << peer->node % 8);
     }
-    if (most == DEBT_NONE) memset(file, 0, HUB_DEBTS_BYTES);
-    if (most == DEBT_EVENTS) file[0] &= (uint8_t)~1U;
+    if (most == DEBT_NONE) memset(nodes, 0, HUB_DEBTS_BYTES);
+    if (most == DEBT_EVENTS) nodes[0] &= (uint8_t)~1U;
     /* A later peer counts its inherited debt as saved. */
     for (size_t i = 0; i < HUB_DEBTS_BYTES; i++)
-        hub->debts.former[i] &= file[i];
+        hub->debts.former.nodes[i] &= nodes[i];
+    if (most != DEBT_MESSAGES) hub->debts.channels = (struct channel_filter){0};
+    file->channels = hub->debts.channels;
+    hub->debts.is_saving_growth = hub->debts.has_grown;
+    hub->debts.has_grown = false;
+    hub->debts.saving_serial = hub->item_serial;
     lock_drop(&hub->lock);
     return true;
 }
@@ -228,6 +284,8 @@ hub_end_saving_debts(struct hub *hub)
     lock_take(&hub->lock);
     CHAIN_FOR(link, &hub->peers)
         PEER_OF(link)->debt.saved = PEER_OF(link)->debt.saving;
+    hub->debts.is_saving_growth = false;
+    hub->debts.saved_serial = hub->debts.saving_serial;
     arrival_wake(hub);
     lock_drop(&hub->lock);
 }
@@ -236,9 +294,9 @@ struct peer_debt
 debts_inherit(const struct hub *hub, uint32_t node)
 {
     enum debt_kind kind =
-        has_bit(hub->debts.former, 0) ? DEBT_MESSAGES : DEBT_EVENTS;
+        has_bit(hub->debts.former.nodes, 0) ? DEBT_MESSAGES : DEBT_EVENTS;
 
-    if (!has_bit(hub->debts.former, node)) kind = DEBT_NONE;
+    if (!has_bit(hub->debts.former.nodes, node)) kind = DEBT_NONE;
     return (struct peer_debt){.owed = kind,
                               .saving = kind,
                               .saved = kind,

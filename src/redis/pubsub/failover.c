@@ -3,8 +3,9 @@
  *
  * A sender that lives reports its own losses, by topic (loss.c). A dead one
  * cannot before its next run (debts.c), so each hub judges from what it knew of
- * that node. A node that is only silent is not judged, because it still has its
- * messages. README has the rules.
+ * that node, and only for the topics on which it has published. A node that is
+ * only silent is not judged, because it still has its messages. README has the
+ * rules.
  */
 #include "redis/pubsub/hub_state.h"
 
@@ -77,16 +78,48 @@ may_have_led_unseen(const struct hub *hub, const struct hub_peer *peer)
     return !peer->run.is_stopping && hub->leaderless_ms >= peer->run.heard_ms;
 }
 
+/* Its debts cover the topics whose first message has not come. */
+static void
+close_its_topics(struct hub *hub, const struct hub_peer *peer)
+{
+    struct chain *link;
+
+    for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
+        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+            if (TOPIC_OF(link)->senders & failover_bit(peer))
+                loss_close_topic(hub, TOPIC_OF(link), 0,
+                                 served_ticket(hub, peer));
+        }
+    }
+}
+
+/* A bit that two peers share has to stay. */
+static void
+clear_its_topics(struct hub *hub, const struct hub_peer *peer)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &hub->peers) {
+        const struct hub_peer *other = PEER_OF(link);
+
+        if (other != peer && other->is_member &&
+            failover_bit(other) == failover_bit(peer))
+            return;
+    }
+    for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
+        CHAIN_FOR(link, &hub->topics.kinds[kind])
+            TOPIC_OF(link)->senders &= ~failover_bit(peer);
+    }
+}
+
 void
 failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 {
     if (peer->run.is_buried || peer->run.heard_ms == 0) return;
     peer->run.is_buried = true;
-    if (may_owe_messages(peer)) {
-        loss_close(hub, GAP_ANY_TOPIC, 0, served_ticket(hub, peer));
-    } else if (may_owe_events(peer) || may_have_led_unseen(hub, peer)) {
+    if (may_owe_messages(peer)) close_its_topics(hub, peer);
+    if (may_owe_events(peer) || may_have_led_unseen(hub, peer))
         loss_close(hub, GAP_ANY_EVENT, 0, served_ticket(hub, peer));
-    }
     if (peer->run.overdue_ticket > peer->run.known_ticket)
         loss_close(hub, GAP_ANY_TOPIC, peer->run.known_ticket + 1,
                    peer->run.overdue_ticket);
@@ -159,12 +192,13 @@ failover_note_expiry(struct hub *hub, const struct hub_peer *peer)
 }
 
 void
-failover_note_message(struct hub_peer *peer, const struct item *message,
-                      int64_t now_ms)
+failover_note_message(struct hub *hub, struct hub_peer *peer,
+                      const struct item *message, int64_t now_ms)
 {
     if (hub_is_event_channel(message->name)) {
         peer->run.event_ms = now_ms;
     } else {
+        hub->sender = failover_bit(peer);
         peer->run.published_ms = now_ms;
         peer->run.has_lane |= message->number != 0;
     }
@@ -204,6 +238,7 @@ hub_note_run(struct hub *hub, uint32_t node, struct hub_run run,
     /* Another worker may still be reading the former run's link. */
     if (run.nonce != peer->run.nonce && run.nonce != peer->run.former_nonce) {
         failover_bury(hub, peer, time.now_ms);
+        if (peer->run.published_ms != 0) clear_its_topics(hub, peer);
         peer->run = (struct peer_run){
             .nonce = run.nonce,
             .former_nonce = peer->run.nonce,
@@ -232,10 +267,11 @@ note_replaced(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     peer->run.led_ms = now_ms;
     peer->run.replaced_ticket = hub->ticket;
     /* A successor of release 1.0 does not tell what it answers from the log. */
-    if (peer->reach != HUB_REACHABLE && !peer->run.is_stopping &&
-        (peer->run.is_old || has_old_peer(hub)))
-        loss_close(hub, peer->run.has_lane ? GAP_ANY_TOPIC : GAP_ANY_EVENT, 0,
-                   served_ticket(hub, peer));
+    if (peer->reach == HUB_REACHABLE || peer->run.is_stopping ||
+        !(peer->run.is_old || has_old_peer(hub)))
+        return;
+    if (peer->run.has_lane) close_its_topics(hub, peer);
+    loss_close(hub, GAP_ANY_EVENT, 0, served_ticket(hub, peer));
 }
 
 void

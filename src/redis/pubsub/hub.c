@@ -352,7 +352,8 @@ hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
     bool is_unknown, has_topic;
 
     lock_take(&hub->lock);
-    debts_incur_unknown(hub, &unsaved);
+    hub->item_serial++;
+    debts_incur_unknown(hub, channel, &unsaved);
     is_unknown = hub->is_joining || unsaved.peers != 0;
     CHAIN_FOR(link, &hub->peers)
         is_unknown |= PEER_OF(link)->reach != HUB_SILENT &&
@@ -361,10 +362,7 @@ hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
     CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
         has_topic |= kind == TOPIC_CHANNEL &&
                      glob_match(TOPIC_OF(link)->name, channel, false);
-    if (!is_unknown && !has_topic) {
-        hub->item_serial++;
-        late_note_message(hub, channel);
-    }
+    if (!is_unknown && !has_topic) late_note_message(hub, channel);
     lock_drop(&hub->lock);
     return is_unknown || has_topic;
 }
@@ -447,8 +445,9 @@ hub_send(struct hub *hub, struct bytes items, struct hub_route route)
     while (item_read(&items, &item) == ITEM_READ) {
         if (UNLIKELY(hub->waking.is_on) && waking_holds(hub, &item, &route)) {
             sent.is_congested = true; /* so that its successors wait too */
-            if (item.type == ITEM_MESSAGE)
-                debts_incur_unknown(hub, &sent.receipt);
+            if (item.type != ITEM_MESSAGE) continue;
+            hub->item_serial++;
+            debts_incur_unknown(hub, item.name, &sent.receipt);
         } else {
             hub_route_item(hub, &item, &route, &sent);
         }

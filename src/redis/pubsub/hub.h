@@ -10,6 +10,7 @@
 #define REDIS_PUBSUB_HUB_H
 
 #include "config/settings.h"
+#include "redis/pubsub/channel_filter.h"
 #include "redis/pubsub/feed.h"
 #include "redis/pubsub/hub_types.h"
 #include "redis/pubsub/item.h"
@@ -216,12 +217,18 @@ void hub_close(struct hub *hub);
  * subscribers or waits for it. What it still sends is delivered. */
 void hub_note_closing(struct hub *hub, uint32_t node);
 
+/* The bytes of kula.debts. */
+struct hub_debts_file {
+    uint8_t nodes[HUB_DEBTS_BYTES];
+    struct channel_filter channels;
+};
+
 /* Take over the debts that the last run has saved (debts.c). Call it first. An
  * empty file has none, and a damaged one has all. */
 void hub_load_debts(struct hub *hub, struct bytes file);
 /* While signals.must_save is set, these two are due, around a durable write of
  * `file`. The first returns false if there is nothing to do. */
-bool hub_begin_saving_debts(struct hub *hub, uint8_t file[HUB_DEBTS_BYTES]);
+bool hub_begin_saving_debts(struct hub *hub, struct hub_debts_file *file);
 void hub_end_saving_debts(struct hub *hub);
 /* At a stop: drop the debts that have been paid, however recently. */
 void hub_settle_debts(struct hub *hub);

@@ -121,8 +121,7 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
 {
     if (was_open) loss_note_end(hub, peer, acked);
     /* Publishers stop waiting, and only this run knows what to report. */
-    if (peer->message_end > acked && !peer->is_closing)
-        debts_incur(hub, peer, NULL);
+    if (peer->message_end > acked && !peer->is_closing) debts_incur(hub, peer);
     peer->debt.end = HUB_DISCARDED;
     if (!peer->is_member) loss_drop_stale(hub, peer);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
@@ -149,13 +148,15 @@ give_up(struct hub *hub, struct hub_peer *peer, struct hub_time time)
 static void
 report_former_run(struct hub *hub, struct hub_peer *peer)
 {
-    enum gap_scope scope =
-        peer->debt.inherited == DEBT_EVENTS ? GAP_ANY_EVENT : GAP_ANY_TOPIC;
+    const struct channel_filter *channels = &hub->debts.former.channels;
+    struct item gap = {
+        .type = ITEM_GAP, .tag = GAP_ANY_EVENT, .number = GAP_FORMER_RUN};
 
-    hub_route_to_peer(hub, peer,
-                      &(struct item){.type = ITEM_GAP,
-                                     .tag = (uint8_t)scope,
-                                     .number = GAP_FORMER_RUN});
+    hub_route_to_peer(hub, peer, &gap);
+    if (peer->debt.inherited == DEBT_EVENTS) return;
+    gap.tag = GAP_ANY_TOPIC;
+    gap.data = bytes_of(channels, sizeof(*channels));
+    hub_route_to_peer(hub, peer, &gap);
 }
 
 static void
@@ -335,6 +336,9 @@ take_gap(struct hub *hub, const struct hub_peer *peer, const struct item *gap,
     if (gap->number == GAP_LATE && peer != NULL) {
         loss_close_topic(hub, loss_topic_of(hub, gap), 0,
                          late_ticket(hub, peer));
+    } else if (gap->tag == GAP_ANY_TOPIC &&
+               gap->data.size == sizeof(struct channel_filter)) {
+        loss_close_matching(hub, (const void *)gap->data.data, ticket);
     } else if (is_scope(gap->tag)) {
         loss_close(hub, (enum gap_scope)gap->tag, 0, ticket);
     } else {
@@ -426,7 +430,8 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
         hub->dropped++;
         return;
     }
-    if (item->type == ITEM_MESSAGE) failover_note_message(peer, item, now_ms);
+    if (item->type == ITEM_MESSAGE)
+        failover_note_message(hub, peer, item, now_ms);
     switch (item->type) {
     case ITEM_INTEREST: set_interest(hub, peer, item, now_ms); break;
     case ITEM_SYNC:
@@ -442,6 +447,7 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
         break;
     default: hub_route_item(hub, item, &route, &sent); break;
     }
+    hub->sender = 0;
 }
 
 static void

@@ -154,7 +154,8 @@ deliver_to_peer(struct hub *hub, struct hub_peer *peer,
     hub_route_to_peer(hub, peer, item);
     if (delivery->is_awaited && item->number != 0 && feed_is_open(&peer->feed))
         peer->lane_end = hub_peer_end(peer);
-    if (delivery->is_awaited) arrival_mark(hub, peer, &delivery->sent->receipt);
+    if (delivery->is_awaited)
+        arrival_mark(hub, peer, item->name, &delivery->sent->receipt);
     delivery->sent->is_congested |= hub_route_is_congested(peer);
 }
 
@@ -173,6 +174,7 @@ deliver_to_worker(struct hub *hub, struct interest *interest,
                          .data = delivery->item->data};
 
     if (topic->kind == TOPIC_ANY_KEY) return; /* hub->tracked says who */
+    interest->topic->senders |= hub->sender;
     if (delivery->item->type == ITEM_GAP)
         match = (struct item){.type = ITEM_LOSS,
                               .tag = (uint8_t)topic->kind,
@@ -243,7 +245,7 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
     if (!delivery->route->is_local) late_note_message(hub, item->name);
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
     if (delivery->is_awaited && !delivery->route->is_local)
-        debts_incur_unknown(hub, &delivery->sent->receipt);
+        debts_incur_unknown(hub, item->name, &delivery->sent->receipt);
     if (kind == TOPIC_SHARD) return;
     CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
         if (glob_match(TOPIC_OF(link)->name, item->name, false))

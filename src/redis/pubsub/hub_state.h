@@ -113,8 +113,9 @@ struct hub {
     uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
     int64_t ship_ms; /* what hub_ship() has last returned */
     uint64_t local_topics[TOPIC_KINDS];
-    struct buf channel;   /* of the event that is being routed */
-    struct buf head;      /* of the item that is being put into a feed */
+    struct buf channel; /* of the event that is being routed */
+    uint32_t sender;    /* failover_bit() of the message that is being routed */
+    struct buf head;    /* of the item that is being put into a feed */
     uint64_t feed_budget; /* see hub_limit_feeds() */
     struct buf setting;   /* of the last hub_announce() */
     struct chain retired; /* freed readers that still have keys */
@@ -150,7 +151,12 @@ struct hub {
     int64_t leaderless_ms;
     struct {
         int64_t trusted_until_ms; /* all members' subscriptions are known */
-        uint8_t former[HUB_DEBTS_BYTES];
+        struct hub_debts_file former;
+        struct channel_filter channels; /* of the messages that are owed */
+        /* The filter has changed since the last save began, or before the one
+         * that is running. */
+        bool has_grown, is_saving_growth;
+        uint64_t saving_serial, saved_serial; /* item_serial at their start */
     } debts;
     struct late_table late;
     uint32_t worker_count;
@@ -234,7 +240,7 @@ struct hub_peer *hub_add_peer(struct hub *hub, uint32_t node,
                               struct hub_time time);
 
 /* The current message has been routed to the peer. */
-void arrival_mark(struct hub *hub, struct hub_peer *peer,
+void arrival_mark(struct hub *hub, struct hub_peer *peer, struct bytes channel,
                   struct hub_receipt *receipt);
 /* Likewise an ITEM_SYNC. */
 void arrival_mark_sync(struct hub *hub, struct hub_peer *peer);
@@ -249,25 +255,35 @@ int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 /* Return true if a peer that is present lacks a message of a lane. */
 bool arrival_is_expected(const struct hub *hub);
 
-/* The peer may lack a message that is about to be acknowledged. Unless it is
- * NULL, the receipt then waits for the file. */
-void debts_incur(struct hub *hub, struct hub_peer *peer,
-                 struct hub_receipt *receipt);
+/* The messages that the peer has not confirmed are about to be acknowledged. */
+void debts_incur(struct hub *hub, struct hub_peer *peer);
+/* The same for the current message, whose receipt then waits for the file. */
+void debts_incur_message(struct hub *hub, struct hub_peer *peer,
+                         struct bytes channel, struct hub_receipt *receipt);
 /* The same for all peers that may have subscribers unknown to this node. */
-void debts_incur_unknown(struct hub *hub, struct hub_receipt *receipt);
+void debts_incur_unknown(struct hub *hub, struct bytes channel,
+                         struct hub_receipt *receipt);
+/* The current message goes to the peer. If that has a debt, it may come to
+ * cover this message. */
+void debts_note_message(struct hub *hub, const struct hub_peer *peer,
+                        struct bytes channel);
 /* Call it after the members or their feeds have changed. */
 void debts_update_trust(struct hub *hub);
 /* Incur the debts of events, and settle others. Return when it is due again. */
 int64_t debts_review(struct hub *hub, int64_t now_ms);
 struct peer_debt debts_inherit(const struct hub *hub, uint32_t node);
 
-/* Return true while messages are neither at the peer nor saved as a debt. */
+/* Return true while the messages up to that serial are neither at the peer nor
+ * saved as a debt. */
 static inline bool
-debts_hold_replies(const struct hub_peer *peer)
+debts_hold_replies(const struct hub *hub, const struct hub_peer *peer,
+                   uint64_t serial)
 {
-    return peer->debt.owed == DEBT_MESSAGES &&
-           peer->debt.saved != DEBT_MESSAGES &&
-           peer->feed.acked < peer->debt.end;
+    if (peer->debt.owed != DEBT_MESSAGES || peer->feed.acked >= peer->debt.end)
+        return false;
+    return peer->debt.saved != DEBT_MESSAGES ||
+           ((hub->debts.has_grown || hub->debts.is_saving_growth) &&
+            serial > hub->debts.saved_serial);
 }
 
 /* End feeds until the budget allows so many more bytes in the feed to `to`,
@@ -305,9 +321,19 @@ void loss_close_topic(struct hub *hub, const struct topic *topic,
 /* The same for all topics of a scope. */
 void loss_close(struct hub *hub, enum gap_scope scope, uint64_t first,
                 uint64_t last);
+/* The same for the topics that may match a channel of the filter. */
+void loss_close_matching(struct hub *hub, const struct channel_filter *filter,
+                         uint64_t last);
 /* Append the losses of a queue that has overflowed. Return false without
  * memory. */
 bool loss_report_overflow(struct hub_worker *worker);
+
+/* Return its bit in topic.senders. */
+static inline uint32_t
+failover_bit(const struct hub_peer *peer)
+{
+    return UINT32_C(1) << peer->node % 32;
+}
 
 /* The peer's run has ended. This takes effect once for each run. */
 void failover_bury(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
@@ -317,8 +343,9 @@ void failover_note_reach(struct hub *hub, struct hub_peer *peer,
 /* The lease of the peer's open feed has expired. */
 void failover_note_expiry(struct hub *hub, const struct hub_peer *peer);
 void failover_note_packet(struct hub_peer *peer, int64_t now_ms);
-void failover_note_message(struct hub_peer *peer, const struct item *message,
-                           int64_t now_ms);
+/* Call it before the message is routed, and reset hub.sender afterwards. */
+void failover_note_message(struct hub *hub, struct hub_peer *peer,
+                           const struct item *message, int64_t now_ms);
 /* Return the last ticket that GAP_INHERITED concerns now, or 0. Its sender has
  * not failed, whatever its link does. */
 uint64_t failover_ticket(const struct hub *hub, const struct hub_peer *sender,

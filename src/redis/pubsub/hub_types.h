@@ -14,7 +14,7 @@ struct hub;
  * in the ring tracks keys. */
 enum { HUB_TRACKING = 1 << 30 };
 
-enum { HUB_DEBTS_BYTES = 512 }; /* the file of debts.c: one sector */
+enum { HUB_DEBTS_BYTES = 512 }; /* in debts.c, a bit for each node */
 
 /* What the hub publishes for reading without its lock. */
 struct hub_signals {

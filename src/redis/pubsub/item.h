@@ -52,7 +52,9 @@ enum gap_cause {
      * message, or reports it as dropped. */
     GAP_INHERITED = 1,
     GAP_LATE = 2, /* name: a topic that the sender has learned of too late */
-    GAP_FORMER_RUN = 3, /* the sender's last run has ended with a debt */
+    /* The sender's last run has ended with a debt. With GAP_ANY_TOPIC, data: a
+     * struct channel_filter. */
+    GAP_FORMER_RUN = 3,
 };
 
 enum gap_scope { GAP_ANY_EVENT = 64, GAP_ANY_TOPIC = 65 };

@@ -120,6 +120,21 @@ loss_close(struct hub *hub, enum gap_scope scope, uint64_t first, uint64_t last)
     }
 }
 
+void
+loss_close_matching(struct hub *hub, const struct channel_filter *filter,
+                    uint64_t last)
+{
+    struct chain *link;
+
+    for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
+        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+            if (channel_filter_has(filter, hub_literal_head(TOPIC_OF(link)),
+                                   kind == TOPIC_PATTERN))
+                loss_close_topic(hub, TOPIC_OF(link), 0, last);
+        }
+    }
+}
+
 bool
 loss_report_overflow(struct hub_worker *worker)
 {

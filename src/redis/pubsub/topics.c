@@ -71,6 +71,7 @@ add_topic(struct topics *topics, enum topic_kind kind, struct bytes name)
     if (topic == NULL) return NULL;
     if (name.size > 0) memcpy(topic + 1, name.data, name.size);
     topic->kind = kind;
+    topic->senders = 0;
     topic->name = bytes_of(topic + 1, name.size);
     chain_init(&topic->interests);
     chain_append(&topics->kinds[kind], &topic->in_kind);

@@ -27,6 +27,7 @@ struct topic {
     struct hash_link by_name;
     struct chain in_kind, interests;
     enum topic_kind kind;
+    uint32_t senders;  /* the caller's; starts at 0 */
     struct bytes name; /* follows the structure */
 };
 

@@ -12,6 +12,7 @@
 #include "cluster/member/catalog.h"
 #include "cluster/topology/weights.h"
 #include "node/reports/mistakes.h"
+#include "redis/pubsub/hub.h"
 #include "system/os/disk/log_disk.h"
 #include "system/os/disk/small_file.h"
 #include "system/os/net/listeners.h"
@@ -251,14 +252,14 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 static void
 load_debts(struct ring_setup *setup)
 {
-    static const char none[HUB_DEBTS_BYTES];
+    static const struct hub_debts_file none;
     char why[SMALL_FILE_WHY];
     int err = small_file_load(setup->dir_fd, file_names[NODE_FILE_DEBTS],
-                              HUB_DEBTS_BYTES, &setup->debts, why);
+                              sizeof(none), &setup->debts, why);
 
     if (err == ERR_UNKNOWN) {
         (void)ring_setup_save(setup, NODE_FILE_DEBTS,
-                              bytes_of(none, sizeof(none)));
+                              bytes_of(&none, sizeof(none)));
     } else if (err == ERR_OK && setup->debts.used > 0) {
         setup->ring.debts = buf_bytes(&setup->debts);
     } else {

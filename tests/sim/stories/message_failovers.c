@@ -12,9 +12,11 @@
 #define SCRIPT                                                                 \
     "EVAL \"redis.call('INCR', 'n') redis.call('PUBLISH', 'done', 'x')\" 1 n"
 
-enum { DONE, EVENT, PLAIN, LISTENERS };
+/* Nothing is ever published for the last two. */
+enum { DONE, EVENT, PLAIN, IDLE, IDLE_PATTERN, LISTENERS };
 
-static const char *const CHANNELS[] = {"done", "__keyspace@0__:n", "plain"};
+static const char *const CHANNELS[] = {"done", "__keyspace@0__:n", "plain",
+                                       "control", "dormant:*"};
 
 /* The publisher and the subscribers are at two nodes that do not lead "n". */
 struct scene {
@@ -33,6 +35,14 @@ subscribe(struct scene *s, const char *command, const char *topic)
     return peer;
 }
 
+static void
+subscribe_all(struct scene *s)
+{
+    for (int i = 0; i < LISTENERS; i++)
+        s->listeners[i] = subscribe(
+            s, i == IDLE_PATTERN ? "PSUBSCRIBE" : "SUBSCRIBE", CHANNELS[i]);
+}
+
 static struct scene
 scene_in(struct sim *sim, uint32_t nodes)
 {
@@ -44,8 +54,7 @@ scene_in(struct sim *sim, uint32_t nodes)
     s.far = (s.primary + 2) % nodes;
     SAYS(sim, s.home, "CONFIG SET notify-keyspace-events K$", "+OK\r\n");
     s.sender = peer_open(sim, s.home, 0);
-    for (int i = 0; i < LISTENERS; i++)
-        s.listeners[i] = subscribe(&s, "SUBSCRIBE", CHANNELS[i]);
+    subscribe_all(&s);
     ASKS(s.sender, "PUBLISH plain x", "1");
     HEARS(s.listeners[PLAIN], "message plain x");
     (void)sim_run_for(sim, 200);
@@ -120,17 +129,21 @@ CASE(failovers, so_does_it_in_a_divided_ring)
     scene_end(&s, 1 << DONE | 1 << EVENT);
 }
 
-CASE(failovers, a_script_that_may_have_published_closes_every_channel)
+CASE(failovers, a_script_from_the_log_closes_only_the_channels_that_it_used)
 {
-    struct scene s = scene_new();
+    for (int is_divided = 0; is_divided < 2; is_divided++) {
+        struct scene s =
+            is_divided ? scene_in(five_nodes(&SLOPPY, 1), NODES) : scene_new();
 
-    /* A script's first run tries a batch, which takes a round trip more. */
-    ASKS(s.sender, SCRIPT "\nDEL n", "nil");
-    HEARS(s.sender, "1");
-    leave_in_doubt(&s, SCRIPT);
-    sim_crash(s.sim, s.primary, false);
-    expect_answered_once(&s);
-    scene_end(&s, (1 << LISTENERS) - 1);
+        /* A script's first run tries a batch, which takes a round trip more. */
+        ASKS(s.sender, SCRIPT "\nDEL n", "nil");
+        HEARS(s.sender, "1");
+        leave_in_doubt(&s, SCRIPT);
+        sim_crash(s.sim, s.primary, false);
+        HEARS(s.sender, "nil");
+        expect_answered_once(&s);
+        scene_end(&s, 1 << DONE | 1 << EVENT);
+    }
 }
 
 CASE(failovers, other_scripts_and_plain_publishers_close_only_the_events)
@@ -138,7 +151,7 @@ CASE(failovers, other_scripts_and_plain_publishers_close_only_the_events)
     struct scene s = scene_new();
 
     SAYS(s.sim, s.primary, "PUBLISH plain y", ":1\r\n");
-    leave_in_doubt(&s, "EVAL \"redis.call('INCR', 'n')\" 1 n");
+    leave_in_doubt(&s, "EVAL \"redis.call('INCR', 'n') -- publish\" 1 n");
     sim_crash(s.sim, s.primary, false);
     expect_answered_once(&s);
     sim_start(s.sim, s.primary);
@@ -175,7 +188,8 @@ CASE(failovers, a_killed_follower_and_a_stopped_primary_close_nobody)
     scene_end(&s, 0);
 }
 
-CASE(failovers, a_publisher_that_dies_in_a_partition_closes_every_channel)
+/* The hub closes "plain" by its own judgement, and the debt names "done". */
+CASE(failovers, a_publisher_that_dies_in_a_partition_closes_its_channels)
 {
     struct scene s = scene_new();
 
@@ -185,7 +199,7 @@ CASE(failovers, a_publisher_that_dies_in_a_partition_closes_every_channel)
     sim_crash(s.sim, s.home, false);
     sim_heal(s.sim);
     sim_start(s.sim, s.home);
-    scene_end(&s, (1 << LISTENERS) - 1);
+    scene_end(&s, 1 << DONE | 1 << EVENT | 1 << PLAIN);
 }
 
 /* The subscribers' node sees a healthy link break, as in an ordinary crash. */
@@ -212,8 +226,50 @@ CASE(failovers, so_does_one_that_is_killed_before_the_partition_is_noticed)
             cr_assert(*s.sender->text != '\0');
         kill_behind_partition(&s, s.home);
         sim_start(s.sim, s.home);
-        scene_end(&s, (1 << LISTENERS) - 1);
+        scene_end(&s, 1 << DONE | 1 << EVENT);
     }
+}
+
+/* As with Celery, each job has a channel. The debt is saved long before the
+ * message that matters, and still has to name it. */
+CASE(failovers, a_debt_with_many_channels_spares_the_quiet_ones)
+{
+    struct scene s = scene_new();
+    struct peer *busy = subscribe(&s, "PSUBSCRIBE", "celery-task-*");
+
+    sim_cut(s.sim, s.home, s.far, true);
+    for (int i = 0; i < 1000; i++) {
+        peer_send(s.sender, "PUBLISH celery-task-meta-%d x", i);
+        cr_assert(*peer_next(s.sender, RECOVERY_MS) != '\0');
+    }
+    peer_send(s.sender, "PUBLISH done x");
+    cr_assert(*peer_next(s.sender, RECOVERY_MS) != '\0');
+    kill_behind_partition(&s, s.home);
+    sim_start(s.sim, s.home);
+    (void)sim_run_for(s.sim, RECOVERY_MS);
+    cr_expect(sim_is_closed(busy->conn));
+    peer_close(busy);
+    peer_close(s.listeners[PLAIN]); /* that depends on the link's state */
+    s.listeners[PLAIN] = subscribe(&s, "SUBSCRIBE", CHANNELS[PLAIN]);
+    scene_end(&s, 1 << DONE | 1 << EVENT);
+}
+
+/* Its last packets say that it has not waited for the subscribers' node. */
+CASE(failovers, a_publisher_that_dies_behind_a_slow_link_spares_the_quiet_ones)
+{
+    struct scene s = scene_new();
+
+    sim_slow(s.sim, s.far, s.home, 600);
+    for (int i = 0; i < 5; i++) {
+        ASKS(s.sender, "PUBLISH done x", "1");
+        (void)sim_run_for(s.sim, 50);
+    }
+    sim_crash(s.sim, s.home, false);
+    (void)sim_run_for(s.sim, 5000);
+    cr_expect(sim_is_closed(s.listeners[DONE]->conn));
+    sim_slow(s.sim, s.far, s.home, 0);
+    sim_start(s.sim, s.home);
+    scene_end(&s, 1 << DONE | 1 << EVENT | 1 << PLAIN);
 }
 
 /* The partition also outlasts the run that has inherited the debt. */
@@ -231,11 +287,11 @@ CASE(failovers, so_does_one_that_had_never_published)
             (void)sim_run_for(s.sim, 8000);
         }
         sim_heal(s.sim);
-        scene_end(&s, (1 << LISTENERS) - 1);
+        scene_end(&s, 1 << DONE | 1 << EVENT);
     }
 }
 
-CASE(failovers, so_does_one_that_never_returns_when_it_is_removed)
+CASE(failovers, the_removal_of_a_dead_publisher_closes_every_channel)
 {
     struct scene s = scene_in(five_nodes(&SLOPPY, 1), NODES);
     char line[64];
@@ -265,7 +321,7 @@ CASE(failovers, no_subscription_is_confirmed_before_a_sender_can_doubt)
     (void)sim_run_for(s.sim, RECOVERY_MS);
     cr_expect(sim_is_closed(late->conn));
     peer_close(late);
-    scene_end(&s, (1 << LISTENERS) - 1);
+    scene_end(&s, 1 << EVENT);
 }
 
 CASE(failovers, a_publisher_that_has_caught_up_dies_without_a_debt)
@@ -355,8 +411,7 @@ CASE(failovers, so_does_the_first_subscription_to_events)
         peer_close(s.listeners[i]);
     (void)sim_run_for(s.sim, 1000);
     isolate(&s, s.far);
-    for (int i = 0; i < LISTENERS; i++)
-        s.listeners[i] = subscribe(&s, "SUBSCRIBE", CHANNELS[i]);
+    subscribe_all(&s);
     ASKS(s.sender, "INCR n", "1");
     sim_heal(s.sim);
     scene_end(&s, 1 << EVENT);

@@ -24,8 +24,9 @@ struct leaders {
 struct sent {
     uint32_t connection, kind, home;
     struct leaders leaders; /* at that time */
-    /* A bit for each subscriber. */
+    /* A bit for each subscriber, and then for each bystander OF_CHANNEL. */
     uint32_t heard_by, hearers;
+    /* A bit for each subscriber. */
     uint32_t late_from_home, late_from_primary, late_from_successor;
     bool is_event, is_answered, is_refused, is_chained, has_one_primary;
     bool is_early; /* it was heard before its primary changed */
@@ -290,20 +291,24 @@ concerned_by(uint32_t kind)
 {
     if (strstr(KINDS[kind], "PUBLISH") == NULL || kind < KEYLESS_KINDS)
         return 0;
-    return strstr(KINDS[kind], "EVAL") != NULL ? EVERYBODY : 1U << OF_CHANNEL;
+    return 1U << OF_CHANNEL;
+}
+
+static bool
+is_in_mix(uint32_t kind, enum message_mix mix)
+{
+    return mix == MIX_ALL || concerned_by(kind) == 0 ||
+           (mix == MIX_NO_SCRIPTS && strstr(KINDS[kind], "EVAL") == NULL);
 }
 
 static uint32_t
 roll_kind(const struct message_clients *all)
 {
-    static const uint32_t most[] = {[MIX_ALL] = EVERYBODY,
-                                    [MIX_NO_SCRIPTS] = 1U << OF_CHANNEL,
-                                    [MIX_PLAIN] = 0};
     uint32_t kind;
 
     do {
         kind = roll(all, ARRAY_LEN(KINDS));
-    } while ((concerned_by(kind) & ~most[all->mix]) != 0);
+    } while (!is_in_mix(kind, all->mix));
     return kind;
 }
 
@@ -319,6 +324,7 @@ send_any(struct message_client *client)
     int64_t index = -1;
 
     sent.is_event = KINDS[sent.kind][0] == 'S';
+    if (!sent.is_event) sent.hearers |= all->hearers << HOMES;
     if (strchr(KINDS[sent.kind], '@') != NULL) {
         index = sent_count(all);
         note_trouble(all, &sent);
@@ -385,17 +391,33 @@ await_replies(const struct message_client *client)
 static void
 on_bystander_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
 {
-    (void)conn, (void)bytes;
-    ((struct message_client *)context)->due.used = 0;
+    struct message_client *client = context;
+    size_t size;
+
+    (void)conn;
+    client->due.used = 0;
+    if (bytes.size == 0 ||
+        client != &client->all->bystanders[client->node][OF_CHANNEL])
+        return;
+    buf_must_add(&client->in, bytes.data, bytes.size);
+    while ((size = sim_reply_size(buf_bytes(&client->in))) > 0) {
+        const char *at = memchr(client->in.data, '=', size);
+
+        if (at != NULL)
+            sent_at(client->all, strtoull(at + 1, NULL, 10))->heard_by |=
+                1U << (HOMES + client->node);
+        drop_front(&client->in, size);
+    }
 }
 
 static void
 seat_bystander(struct message_clients *all, uint32_t node, uint32_t kind)
 {
-    static const char *const lines[] = {[OF_EVENTS] =
-                                            "PSUBSCRIBE __keyspace@*\n",
-                                        [OF_CHANNEL] = "SUBSCRIBE c\n",
-                                        [OF_SILENCE] = "SUBSCRIBE quiet\n"};
+    static const char *const lines[] = {
+        [OF_EVENTS] = "PSUBSCRIBE __keyspace@*\n",
+        [OF_CHANNEL] = "SUBSCRIBE c\n",
+        [OF_QUIET_CHANNEL] = "SUBSCRIBE quiet\n",
+        [OF_QUIET_PATTERN] = "PSUBSCRIBE calm:*\n"};
     struct message_client *client = &all->bystanders[node][kind];
     struct sim *sim = all->world->sim;
 
@@ -403,6 +425,7 @@ seat_bystander(struct message_clients *all, uint32_t node, uint32_t kind)
     if (client->conn != NULL) sim_disconnect(sim, client->conn);
     client->all = all;
     client->node = node;
+    client->in.used = 0;
     client->conn = sim_connect(sim, node, roll(all, sim_workers(sim)), client,
                                NULL, on_bystander_bytes);
     ASSERT(client->conn != NULL);
@@ -477,6 +500,13 @@ message_clients_concerned(const struct message_clients *all, uint32_t homes,
     return concerned;
 }
 
+static void
+excuse(struct message_clients *all, uint32_t hearer)
+{
+    for (uint32_t i = all->first; i < sent_count(all); i++)
+        sent_at(all, i)->hearers &= ~(1U << hearer);
+}
+
 void
 message_clients_check_closed(struct message_clients *all,
                              const uint32_t allowed[HOMES])
@@ -489,12 +519,13 @@ message_clients_check_closed(struct message_clients *all,
                              "node %u closes bystander %u in period %u", node,
                              kind, all->period);
         }
+        if (sim_is_closed(all->bystanders[node][OF_CHANNEL].conn))
+            excuse(all, HOMES + node);
         if (!sim_is_closed(all->subscribers[node].conn)) continue;
         if (allowed[node] == 0)
             ordered_fail(all->world, "node %u closes its subscriber", node);
         all->closed += all->hearers >> node & 1;
-        for (uint32_t i = all->first; i < sent_count(all); i++)
-            sent_at(all, i)->hearers &= ~(1U << node);
+        excuse(all, node);
     }
 }
 
@@ -574,7 +605,7 @@ message_clients_end(struct message_clients *all)
                 all->world,
                 "message %u of kind %u from node %u is lost at node %d", i,
                 sent->kind, sent->home,
-                __builtin_ctz(sent->hearers & ~sent->heard_by));
+                __builtin_ctz(sent->hearers & ~sent->heard_by) % HOMES);
     }
     if (all->events == 0) ordered_fail(all->world, "no event has come");
     for (uint32_t i = 0; i < SENDERS; i++)

@@ -13,7 +13,8 @@
  * - Every answered message and event arrives, or the subscriber is
  *   disconnected. message_swarm.c says which faults may disconnect it.
  *
- * Each node also has three bystanders, who show whom a disconnection takes.
+ * Each node also has four bystanders, who show whom a disconnection takes. The
+ * last rule holds for that of the messages' channel too.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -23,9 +24,12 @@
 enum { HOMES = 3, SENDERS = 2 * HOMES, EVENT_KEYS = 8 };
 
 /* The bystanders: of keyspace events, of the channel that all messages use, and
- * of a channel without any. */
-enum { OF_EVENTS, OF_CHANNEL, OF_SILENCE, BYSTANDERS };
-enum { EVERYBODY = (1 << BYSTANDERS) - 1 };
+ * of a channel and a pattern without any. */
+enum { OF_EVENTS, OF_CHANNEL, OF_QUIET_CHANNEL, OF_QUIET_PATTERN, BYSTANDERS };
+enum {
+    EVERYBODY = (1 << BYSTANDERS) - 1,
+    NOT_QUIET = 1 << OF_EVENTS | 1 << OF_CHANNEL
+};
 
 /* What the senders publish with. */
 enum message_mix { MIX_ALL, MIX_NO_SCRIPTS, MIX_PLAIN };

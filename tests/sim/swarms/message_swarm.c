@@ -137,9 +137,9 @@ may_close(const struct message_clients *clients, const struct failure *failure,
     if (fault >= SHUTDOWN && home == failure->node) return EVERYBODY;
     if (fault == RESET || fault == SHUTDOWN) return 0;
     if (fault >= POWER_LOSS || (fault == KILL && clients->has_stalled))
-        return EVERYBODY;
+        return NOT_QUIET;
     if (failure->ms > OUTLASTED_MS && clients->troubled[home] != 0)
-        allowed |= 1U << OF_EVENTS | 1U << OF_CHANNEL;
+        allowed |= NOT_QUIET;
     if (has_primary_failed(clients, failure))
         allowed |= 1U << OF_EVENTS | message_clients_concerned(
                                          clients, 1U << failure->primary, true);

@@ -5,6 +5,8 @@
 #include "redis/pubsub/hub_state.h"
 #include "support/case.h"
 
+#include <stdio.h>
+
 enum { PEER = 2 };
 
 struct bench {
@@ -282,25 +284,69 @@ CASE(loss, a_node_that_joins_after_the_debts_are_paid_needs_a_saved_one)
     struct hub_ring ring = {1, false, &first, 1};
     struct bench b = {.now_ms = 1};
     struct hub_receipt receipt = {0};
-    uint8_t file[HUB_DEBTS_BYTES];
+    struct hub_debts_file file;
 
     b.hub = hub_new(1, (uint8_t[32]){0}, &b.signals);
-    memset(file, 0xff, sizeof(file));
-    hub_load_debts(b.hub, bytes_of(file, sizeof(file)));
+    memset(&file, 0xff, sizeof(file));
+    hub_load_debts(b.hub, bytes_of(&file, sizeof(file)));
     hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
     ring.count = 0;
     hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
     hub_settle_debts(b.hub);
-    cr_assert(hub_begin_saving_debts(b.hub, file) && file[0] == 0);
+    cr_assert(hub_begin_saving_debts(b.hub, &file) && file.nodes[0] == 0);
     hub_end_saving_debts(b.hub);
 
     ring = (struct hub_ring){1, false, &later, 1};
     hub_set_ring(b.hub, &ring, (struct hub_time){1, 1});
-    debts_incur_unknown(b.hub, &receipt);
+    debts_incur_unknown(b.hub, BYTES_LIT("c"), &receipt);
     cr_expect(!hub_has_arrived(b.hub, 0, &receipt, HUB_WAIT_PROMPT));
-    cr_assert(hub_begin_saving_debts(b.hub, file));
-    cr_expect(file[0] >> later.node & 1);
+    cr_assert(hub_begin_saving_debts(b.hub, &file));
+    cr_expect(file.nodes[0] >> later.node & 1);
     hub_end_saving_debts(b.hub);
     cr_expect(hub_has_arrived(b.hub, 0, &receipt, HUB_WAIT_PROMPT));
     hub_free(b.hub);
+}
+
+CASE(loss, a_message_waits_until_the_saved_debt_names_its_channel)
+{
+    struct hub_debts_file file;
+    struct hub_sent first, second;
+    struct bench b;
+
+    bench_init(&b);
+    first = hub_publish(b.hub, TOPIC_CHANNEL, BYTES_LIT("one"), BYTES_LIT(""));
+    cr_assert(hub_begin_saving_debts(b.hub, &file));
+    second = hub_publish(b.hub, TOPIC_CHANNEL, BYTES_LIT("two"), BYTES_LIT(""));
+    hub_end_saving_debts(b.hub);
+    cr_expect(hub_has_arrived(b.hub, 0, &first.receipt, HUB_WAIT_PROMPT));
+    cr_expect(!hub_has_arrived(b.hub, 0, &second.receipt, HUB_WAIT_PROMPT));
+    cr_assert(hub_begin_saving_debts(b.hub, &file));
+    cr_expect(!hub_has_arrived(b.hub, 0, &second.receipt, HUB_WAIT_PROMPT));
+    hub_end_saving_debts(b.hub);
+    cr_expect(hub_has_arrived(b.hub, 0, &second.receipt, HUB_WAIT_PROMPT));
+    cr_expect(channel_filter_has(&file.channels, BYTES_LIT("two"), false));
+    first = hub_publish(b.hub, TOPIC_CHANNEL, BYTES_LIT("one"), BYTES_LIT(""));
+    cr_expect(hub_has_arrived(b.hub, 0, &first.receipt, HUB_WAIT_PROMPT));
+    cr_expect(!hub_begin_saving_debts(b.hub, &file));
+    hub_free(b.hub);
+}
+
+CASE(loss, a_channel_for_each_job_changes_the_filter_only_a_few_times)
+{
+    struct channel_filter filter = {0};
+    int changes = 0;
+
+    for (uint64_t i = 0; i < 10 * 1000; i++) {
+        char name[64];
+
+        (void)snprintf(name, sizeof(name), "celery-task-meta-%016llx",
+                       (unsigned long long)hash_mix(i, 0));
+        changes += channel_filter_add(&filter, bytes_str(name), false);
+        cr_assert(channel_filter_has(&filter, bytes_str(name), false));
+        cr_assert(channel_filter_has(&filter, bytes_of(name, i % 34), true));
+    }
+    cr_expect(changes < 100);
+    cr_expect(!channel_filter_has(&filter, BYTES_LIT("celeryev"), false));
+    cr_expect(
+        !channel_filter_has(&filter, BYTES_LIT("/0.celery.pidbox"), true));
 }

@@ -10,8 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SECTOR = 512 };
-
 static int
 fail(char why[SMALL_FILE_WHY], const char *name, const char *step)
 {
@@ -48,7 +46,6 @@ small_file_overwrite(int dir_fd, const char *name, struct bytes bytes,
     int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC), err = ERR_OK;
     struct stat info;
 
-    ASSERT(bytes.size <= SECTOR);
     if (fd < 0) return fail(why, name, "open");
     if (fstat(fd, &info) < 0 || info.st_size != (off_t)bytes.size) {
         errno = EINVAL;

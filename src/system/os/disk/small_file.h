@@ -15,7 +15,8 @@ enum { SMALL_FILE_WHY = 256, SMALL_FILE_NAME_MAX = 64 };
 WARN_UNUSED int small_file_save(int dir_fd, const char *name,
                                 struct bytes bytes, char why[SMALL_FILE_WHY]);
 /* Writes over a file of the same size, without needing any room: where the disk
- * has none for a new one. Of a sector at most, which disks write whole. */
+ * has none for a new one. Disks write only a sector of 512 bytes whole, so
+ * a larger file must be valid with any mix of old and new sectors. */
 WARN_UNUSED int small_file_overwrite(int dir_fd, const char *name,
                                      struct bytes bytes,
                                      char why[SMALL_FILE_WHY]);

@@ -220,10 +220,11 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
             assert process.poll() is None, name
 
     def quiet_subscribers():
-        """Celery's control channel and RQ's command channel are at the worker's
-        node. A client that reconnects gets a new id."""
-        return {each["id"] for each in ring[1].client().client_list()
-                if "P" in each["flags"]}
+        """Return the ids of the workers' subscribers: Celery's for control
+        and events, and RQ's for commands. A reconnection gets a new id."""
+        return {each["id"] for each in client.client_list()
+                if "P" in each["flags"]
+                and each["laddr"].endswith(f":{ring[1].port}")}
 
     with contextlib.ExitStack() as stack:
         processes = {

@@ -146,7 +146,7 @@ def write_until_refused(client, value):
 
 
 @pytest.mark.parametrize("policy, shared, recover", [
-    ("always", True, True),
+    pytest.param("always", True, True, marks=pytest.mark.full),
     ("everysec", True, False),
     pytest.param("always", False, True, marks=pytest.mark.full)])
 def test_full_copy_on_write_disk(btrfs_node, policy, shared, recover):

@@ -594,6 +594,11 @@ def is_loading(server):
         return False  # it doesn't listen yet
 
 
+def read_at(path, offset, size):
+    with open(path, "rb") as file:
+        return os.pread(file.fileno(), size, offset)
+
+
 def test_unreadable(folder):
     """A part of a file that the disk can't give at a start; here it is cut off,
     once the file is in use. It may be readable again when it is cleaned."""
@@ -602,7 +607,10 @@ def test_unreadable(folder):
     with server.client() as client:
         fill(client, 9000, b"v" * 10_000)
     server.kill()
-    last = segments(folder)[1]
+    # Spare segments, which hold only zeros, follow the last.
+    *earlier, last = [path for path in segments(folder)
+                      if any(read_at(path, 1_100_000, 100))]
+    least = sum(map(os.path.getsize, earlier)) // 10_500
     server = Server(folder, "--key-load-delay", 500, wait=False)
     check(wait_until(lambda: is_loading(server)), "it reads the first")
     os.truncate(last, 1_000_000)
@@ -611,7 +619,7 @@ def test_unreadable(folder):
     check(os.path.exists(last + ".unread"), "it stays", os.listdir(folder))
     with server.client() as client:
         keys = client("DBSIZE")
-        check(6000 < keys < 9000, "the others are there", keys)
+        check(0 < least < keys < 9000, "the others are there", keys)
         check(client("BGREWRITEAOF")[:1] == b"+", "written anew")
         check(wait_until(lambda: not os.path.exists(last)), "it goes")
         check(os.path.exists(last + ".unread"), "under that name it stays")

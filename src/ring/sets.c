@@ -48,7 +48,7 @@ add_member(struct group *group, uint16_t number)
 {
     uint32_t at = group->count;
 
-    if (at == RING_OWNERS_MAX || has_member(group, number)) return;
+    if (at >= RING_OWNERS_MAX || has_member(group, number)) return;
     for (group->count++; at > 0 && group->members[at - 1] > number; at--)
         group->members[at] = group->members[at - 1];
     group->members[at] = number;

@@ -52,6 +52,23 @@ check_new_locks(const struct ledger *ledger)
     }
 }
 
+/* A stray has its key's hash, but is in another slot. So both must match. */
+static const struct ledger_record *
+holder_of(const struct ledger *ledger, const struct store_key *key)
+{
+    const struct ledger_record *holder = ledger_holder(ledger, key->hash);
+    struct wire_reader keys;
+
+    if (holder == NULL) return NULL;
+    keys = wire_reader(holder->note.keys);
+    while (!wire_is_done(&keys)) {
+        uint32_t slot = wire_u16(&keys);
+
+        if (wire_u64(&keys) == key->hash && slot == key->slot) return holder;
+    }
+    return NULL;
+}
+
 /* FINISH has removed its prepare by now, and PREPARE has added one. */
 void
 txn_check_entry(const struct local_set *local, struct bytes changes,
@@ -67,11 +84,8 @@ txn_check_entry(const struct local_set *local, struct bytes changes,
     (void)wire_u8(&reader); /* the entry's flags */
     while (!reader.is_bad && !wire_is_done(&reader) &&
            changes_read(&reader, local->sets->config.store, &item)) {
-        /* A stray has its key's hash, but is in another slot. */
         const struct ledger_record *holder =
-            item.is_of_key && ledger->totals->locks[item.key.slot] != 0
-                ? ledger_holder(ledger, item.key.hash)
-                : NULL;
+            item.is_of_key ? holder_of(ledger, &item.key) : NULL;
 
         ASSERT_RULE(3, holder == NULL ||
                            (has_notes && holder->since_ms == now_ms));

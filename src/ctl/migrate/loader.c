@@ -174,7 +174,8 @@ send_string(struct loader *loader, struct bytes text)
     bool is_ok;
     size_t at;
 
-    if (!is_for_kula(loader) && text.size > loader->ring->string_bytes_max) {
+    if (!is_for_kula(loader) && loader->ring != NULL &&
+        text.size > loader->ring->string_bytes_max) {
         give_up(loader, "it exceeds the target's proto-max-bulk-len");
         return true;
     }

@@ -155,8 +155,12 @@ own_reads_locate(struct coord *coord, const struct store_key *keys,
     if (coord_is_alone(coord) || !own_writes_exist(sets)) return place;
     /* Ask for all slots at once. PENDING is the highest value. */
     waiting_lock(coord);
-    for (uint32_t i = 0; i < count; i++)
-        place = (uint32_t)max_u64(place, own_writes_locate(sets, keys[i].slot));
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t found = own_writes_locate(sets, keys[i].slot);
+
+        /* With max_u64(), the vectoriser of GCC 16.2 crashes at -O3. */
+        if (found > place) place = found;
+    }
     sets_leave(sets);
     return place;
 }

@@ -1,8 +1,9 @@
 /* A log read by another node, as when a backup is restored. */
 #include "journal_world.h"
 
+/* The first segments are small, so the log's thread must get its turns. */
 static void
-put_many(struct store *store, uint32_t first, uint32_t count)
+put_many(struct store *store, struct disk *disk, uint32_t first, uint32_t count)
 {
     char name[32];
     uint32_t i;
@@ -13,6 +14,7 @@ put_many(struct store *store, uint32_t first, uint32_t count)
         (void)snprintf(name, sizeof(name), "{t}%u", i);
         key = make_key(store, i % 2, name);
         cr_assert(store_put_plain(store, &key, BYTES_LIT("v"), WALL) == ERR_OK);
+        if (i % 1000 == 0) (void)disk_work(disk, journal_log(store), 1000);
     }
 }
 
@@ -47,14 +49,14 @@ read_elsewhere(uint32_t count)
 
     (void)disk_work(disk, log, 1000);
     journal_attach(store, log);
-    put_many(store, 0, count);
+    put_many(store, disk, 0, count);
     journal_attach(store, NULL);
     store_flush(store, -1, false, WALL);
     journal_attach(store, log);
-    put_many(store, count / 2, count);
+    put_many(store, disk, count / 2, count);
     rewrite.slot = make_key(store, 0, "{t}").slot;
     while (!rewrite_step(store, &rewrite, 100000))
-        ;
+        (void)disk_work(disk, log, 1000);
     world_load_part(&world, other, 0, 1);
     check_many(other, count / 2, count);
     cr_expect(store_ok(other));

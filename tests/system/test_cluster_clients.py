@@ -257,7 +257,8 @@ def test_moved(ring):
 def test_client_that_cannot_follow_moved_is_served(ring):
     key, call = key_at(agree(ring), ring[1]), connect(ring[0])
     wait_for(lambda: error_of(call, "GET", key), "MOVED")
-    assert "" in [error_of(call, "GET", key) for _ in range(20)]
+    # The count of 16 starts again once, when the new ring has settled.
+    assert "" in [error_of(call, "GET", key) for _ in range(40)]
 
     # Serving only a part of a pipeline would reorder it.
     pipeline = redis.Redis(ring[0].host, ring[0].cluster_port).pipeline(False)

@@ -156,6 +156,41 @@ take_reply(struct chain_client *client, struct bytes reply)
                  sizeof(*command));
 }
 
+static uint32_t
+lines_before_last(const struct chain_command *command)
+{
+    uint32_t count = 0;
+
+    for (const char *at = requests[command->kind].text; *at != '\0'; at++)
+        count += *at == '\n';
+    return count;
+}
+
+/* Each line of a request has a reply, and the last one is its result. A node
+ * that loads refuses the lines inside MULTI, so those are not always QUEUED. */
+static void
+match_reply(struct chain_client *client, struct bytes reply)
+{
+    const struct chain_command *command =
+        &client->pending[client->answered % CHAIN_PENDING_MAX];
+    bool is_last = client->lines_answered == lines_before_last(command);
+    bool is_error = *reply.data == '-', is_status = *reply.data == '+';
+
+    if (client->answered == client->sent ||
+        (!is_error &&
+         (is_last ? is_status || client->is_aborted : !is_status))) {
+        ordered_fail(client->all->world, "node %u has sent a stray %.*s",
+                     client->node, (int)reply.size, reply.data);
+    } else if (is_last) {
+        client->lines_answered = 0;
+        client->is_aborted = false;
+        take_reply(client, reply);
+    } else {
+        client->lines_answered++;
+        client->is_aborted |= is_error;
+    }
+}
+
 static void
 on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
 {
@@ -166,10 +201,8 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     (void)conn;
     if (bytes.size == 0) return;
     buf_must_add(input, bytes.data, bytes.size);
-    for (; (size = sim_reply_size(buf_rest(input, at))) > 0; at += size) {
-        if (input->data[at] != '+') /* OK and QUEUED */
-            take_reply(client, bytes_of(input->data + at, size));
-    }
+    for (; (size = sim_reply_size(buf_rest(input, at))) > 0; at += size)
+        match_reply(client, bytes_of(input->data + at, size));
     input->used -= at;
     memmove(input->data, input->data + at, input->used);
 }
@@ -219,6 +252,8 @@ connect_client(struct chain_client *client)
         sim_disconnect(sim, client->conn);
         client->conn = NULL;
         client->input.used = 0;
+        client->lines_answered = 0;
+        client->is_aborted = false;
         while (client->answered < client->sent)
             note_doubt(
                 all, &client->pending[client->answered++ % CHAIN_PENDING_MAX]);

@@ -26,6 +26,8 @@ struct chain_clients {
         struct buf input;
         struct chain_command pending[CHAIN_PENDING_MAX];
         uint32_t sent, answered;
+        uint32_t lines_answered; /* of the first pending command */
+        bool is_aborted;         /* one of those got an error */
     } each[CHAIN_CLIENTS_MAX];
 };
 

@@ -1,11 +1,13 @@
 #include "sim/sweep_clients.h"
 
 #include "base/memory.h"
+#include "base/timing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
+    CONFIRMATION_MS = FEED_SILENCE_MS + 500,
     NODES_MAX = 6,
     THINK_MS = 100, /* at most, between two commands */
     START_MS = 1000,
@@ -35,6 +37,7 @@ struct sweep_client {
     bool is_waiting; /* for the end of its round */
     bool is_due;     /* its invalidation, or its SCAN reply */
     bool was_unsubscribed;
+    int64_t subscribed_ms, confirmed_ms; /* after a disconnection */
     /* A subscriber's: the messages that were sent before its confirmation. By
      * sender, and whether a script sent them. */
     uint32_t earlier[NODES_MAX][2];
@@ -204,12 +207,20 @@ take_message(struct sweep_client *client, struct bytes push)
     has = &all->has_message[client->node][fields[0]][fields[1]][fields[2]];
     if (*has) complain(client, "got a message twice", push);
     *has = true;
-    if (!is_troubled(all, (uint32_t)fields[0])) note_wait(client, fields[3]);
+    if (!is_troubled(all, (uint32_t)fields[0]))
+        note_wait(client, fields[3] > client->confirmed_ms
+                              ? fields[3]
+                              : client->confirmed_ms);
 }
 
+/* SUBSCRIBE waits for a frozen node until their feed is silent, and messages
+ * wait behind it. So that wait has its own limit. */
 static void
 take_confirmation(struct sweep_client *client)
 {
+    client->confirmed_ms = sim_now_ms(client->all->sim);
+    if (client->confirmed_ms - client->subscribed_ms > CONFIRMATION_MS)
+        complain(client, "waited too long", BYTES_LIT("for SUBSCRIBE"));
     for (uint32_t node = 0; node < client->all->nodes; node++) {
         const struct sweep_client *senders = client->all->clients[node];
 
@@ -370,6 +381,7 @@ subscribe_again(void *context)
     sim_disconnect(client->all->sim, client->own.conn);
     client->own.input.used = client->answered = 0;
     client->was_unsubscribed = true;
+    client->subscribed_ms = sim_now_ms(client->all->sim);
     start_client(client->all, client->node, SWEEP_SUBSCRIBER);
 }
 

@@ -16,6 +16,9 @@
  * A distance is that of KNN, as match_sort_number() gives it, or empty. A reply
  * may also be an error, SEARCH_STALE or PARTS_UNANSWERED.
  *
+ * A follower that scans for its own client uses the same format, within its
+ * worker.
+ *
  * A hash of 0 asks only for the proof of leadership, and its reply is '#'.
  *
  *     KULA.SEARCH_CANCEL request

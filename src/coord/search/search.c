@@ -1,5 +1,6 @@
 /*
- * search.c - send a search to all primaries, and repeat it until it is whole.
+ * search.c - send a search to the nodes that scan, and repeat it until it is
+ * whole.
  */
 #include "coord/search/search.h"
 
@@ -210,15 +211,15 @@ prepare(const struct coord *coord, struct op *op, struct cmd_call *call)
 
 /* ---- rounds ---- */
 
-/* Return the primaries, or NULL while a slot has none that can be reached. */
+/* Return the nodes that scan, or NULL while a slot has no primary in reach. */
 static const struct primary_slots *
-find_primaries(struct coord *coord, struct primary_slots *alone,
-               uint32_t *count)
+find_scanners(struct coord *coord, const struct search *search,
+              struct primary_slots *alone, uint32_t *count)
 {
     const struct primary_slots *all;
 
     if (store_is_holding(coord->store)) return NULL;
-    if (coord_is_alone(coord)) {
+    if (coord_is_alone(coord) || search_uses_own_copy(search)) {
         alone->number = coord_self(coord);
         memset(&alone->slots, 0xff, sizeof(alone->slots));
         *count = 1;
@@ -315,7 +316,8 @@ begin_round(struct coord *coord, struct op *op, const struct cmd_call *call,
     struct outcome outcome = check_wanted(coord, op);
     struct primary_slots alone;
     uint32_t count = 0;
-    const struct primary_slots *all = find_primaries(coord, &alone, &count);
+    const struct primary_slots *all =
+        find_scanners(coord, search, &alone, &count);
     struct parts *parts;
     struct buf *keys;
 
@@ -427,6 +429,16 @@ repeat_or_fail(struct coord *coord, struct op *op)
     return outcome_wait(op, WAIT_OWNERSHIP);
 }
 
+/* The primary starts from the first round, and gets the whole timeout. */
+static struct outcome
+leave_own_copy(struct coord *coord, struct op *op)
+{
+    op->search->needs_primary = true;
+    op->search->stage = SEARCH_IDLE;
+    op_extend_now(coord, op, 0);
+    return outcome_wait(op, WAIT_TURN);
+}
+
 /* The page and query are freed first, or two searches could wait for each
  * other. */
 static struct outcome
@@ -470,7 +482,9 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
     size_t start = call->reply->out.used;
     const char *failure;
 
-    if (!is_whole(coord, op)) return repeat_or_fail(coord, op);
+    if (!is_whole(coord, op))
+        return search_uses_own_copy(search) ? leave_own_copy(coord, op)
+                                            : repeat_or_fail(coord, op);
     op_extend_now(coord, op, 0);
     if (search->stage == SEARCH_PROBING) return search_catch_up(coord, op);
     if (search->stage == SEARCH_DELETING) {
@@ -511,7 +525,7 @@ awaits_first_peer(struct coord *coord, const struct search *search)
         catalog_is_compared(coord->env->shared->catalog) ||
         coord_now(coord) - search->began_ms > coord->timeout_ms / 2)
         return false;
-    all = find_primaries(coord, &alone, &count);
+    all = find_scanners(coord, search, &alone, &count);
     return all == NULL || count > 1 || all->number != coord_self(coord);
 }
 
@@ -553,6 +567,7 @@ begin(struct coord *coord, struct routing *routing, struct cmd_call *call)
     if (op->is_write && call->arg_count > 2 && !cmd_arg_is(call, 2, "dd"))
         return op_error(coord, op, "ERR FT.DROPINDEX accepts only DD");
     search_clear_page(coord, search);
+    search->proof = (struct copy_proof){0};
     if (op->db != 0 || !search_load_schema(coord, search, call->args[1])) {
         /* A node that is cut off would ask nobody. */
         if (op->db == 0 && !search->has_caught_up && !coord_is_alone(coord))
@@ -561,6 +576,9 @@ begin(struct coord *coord, struct routing *routing, struct cmd_call *call)
     } else if (prepare(coord, op, call)) {
         if (op->is_write && call->arg_count == 2)
             return drop_definition(coord, op, call);
+        if (!op->is_write && !search->needs_primary)
+            own_copy_begin(coord, call, search->schema->encoding,
+                           &search->proof);
         return begin_round(coord, op, call,
                            search->query->needs_tally ? SEARCH_COUNTING
                                                       : SEARCH_LISTING);

@@ -4,6 +4,7 @@
 #include "coord/search/serve.h"
 
 #include "cluster/member/catalog.h"
+#include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/execute.h"
 #include "coord/one_set/own_reads.h"
@@ -67,6 +68,13 @@ cancel(struct coord *coord, struct routing *routing, struct cmd_call *call)
     return execute_finish(coord, routing, call, start);
 }
 
+/* For a part of a search of this node's client, until that is cancelled. */
+static struct copy_proof *
+proof_of(const struct op *op)
+{
+    return &op->asker.parent->search->proof;
+}
+
 /* Return false if the request is malformed. */
 static bool
 begin_share(struct coord *coord, struct op *op, struct bytes head)
@@ -78,7 +86,14 @@ begin_share(struct coord *coord, struct op *op, struct bytes head)
     share = search_of(coord, op)->share = mem_must_zero(sizeof(*share));
     for (size_t i = 0; i < ARRAY_LEN(share->slots.words); i++)
         share->slots.words[i] = bytes_little(bitmap.data + 8 * i, 8);
-    share->mark = mark_of(coord, op);
+    share->is_follower = op->asker.parent != NULL &&
+                         search_uses_own_copy(op->asker.parent->search);
+    if (share->is_follower) {
+        share->history = proof_of(op)->history;
+    } else {
+        share->mark = mark_of(coord, op);
+        share->history = own_copy_history(coord);
+    }
     op->switches = store_switches(coord->store);
     return true;
 }
@@ -89,15 +104,18 @@ is_wanted(const struct op *op)
     return search_has_asker(op) && !op->search->share->is_cancelled;
 }
 
-/* Return true if the slots have had this primary and the same keys since the
+/* Return true if this node has served the slots, with the same keys, since the
  * request arrived. */
 static bool
 has_slots(struct coord *coord, const struct op *op)
 {
-    uint64_t mark = op->search->share->mark;
+    const struct share *share = op->search->share;
+    bool is_served =
+        share->is_follower
+            ? own_copy_is_intact(coord, share->history)
+            : share->mark != 0 && share->mark == mark_of(coord, op);
 
-    return mark != 0 && mark == mark_of(coord, op) &&
-           !store_is_holding(coord->store) &&
+    return is_served && !store_is_holding(coord->store) &&
            op->switches == store_switches(coord->store);
 }
 
@@ -122,7 +140,9 @@ search_serve(struct coord *coord, struct routing *routing,
     if (!is_wanted(op) || !has_slots(coord, op))
         return answer(op, PARTS_UNANSWERED);
     reads_keys = search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash != 0;
-    if (!coord_is_alone(coord)) {
+    if (share->is_follower && own_reads_hold_listings(coord))
+        return answer(op, PARTS_UNANSWERED);
+    if (!coord_is_alone(coord) && !share->is_follower) {
         if (share->proven_ms == 0 && reads_keys &&
             own_reads_hold_listings(coord))
             return route_wait(coord, routing, call, WAIT_OWN_WRITE);
@@ -203,9 +223,16 @@ open_scan(struct coord *coord, struct op *op)
     request.wanted = head.wanted;
     request.reads_results = head.reads;
     request.counts = head.counts;
+    share->commit = (struct copy_commit){0};
     share->scan = scan_begin(&request);
     return share->scan != NULL ? outcome_none()
                                : op_error(coord, op, "ERR out of memory");
+}
+
+static bool
+is_counting(const struct share *share)
+{
+    return search_read_head(share->args[SEARCH_ARG_HEAD]).counts;
 }
 
 static struct outcome
@@ -233,8 +260,7 @@ write_results(struct coord *coord, struct op *op)
         return op_error(coord, op, "ERR a document cannot be read from disk");
     case SCAN_TOO_SLOW: return op_error(coord, op, TOO_SLOW);
     }
-    if (search_read_head(share->args[SEARCH_ARG_HEAD]).counts)
-        return write_tally(op);
+    if (is_counting(share)) return write_tally(op);
     for (uint32_t i = 0; i < scan_count(scan); i++) {
         struct scan_result result = scan_result(scan, i);
 
@@ -283,6 +309,29 @@ count_changes(const struct coord *coord)
                                   : sets_status(coord->ordered.sets)->changes);
 }
 
+static struct outcome
+wait_or_refuse(struct op *op, enum copy_verdict verdict)
+{
+    return verdict == COPY_PENDING ? outcome_none()
+                                   : answer(op, PARTS_UNANSWERED);
+}
+
+/* A listing follows each count, and waits for its entries too. */
+static struct outcome
+end_scan(struct coord *coord, struct op *op)
+{
+    struct share *share = op->search->share;
+    struct outcome outcome = check_again(coord, op);
+    enum copy_verdict verdict = COPY_READY;
+
+    if (outcome.kind != OUTCOME_NONE) return outcome;
+    if (!is_counting(share))
+        verdict =
+            own_copy_await_commit(coord, op, share->history, &share->commit);
+    return verdict == COPY_READY ? write_results(coord, op)
+                                 : wait_or_refuse(op, verdict);
+}
+
 /* The check at the end decides. The earlier ones save work. */
 static struct outcome
 advance(struct coord *coord, struct op *op, uint32_t *budget)
@@ -293,6 +342,11 @@ advance(struct coord *coord, struct op *op, uint32_t *budget)
     enum index_progress progress;
 
     if (!is_wanted(op)) return answer(op, PARTS_UNANSWERED);
+    if (share->is_follower) {
+        enum copy_verdict verdict = own_copy_prove(coord, op, proof_of(op));
+
+        if (verdict != COPY_READY) return wait_or_refuse(op, verdict);
+    }
     if (share->scan == NULL) {
         outcome = open_scan(coord, op);
     } else if (changes != share->changes) {
@@ -300,11 +354,12 @@ advance(struct coord *coord, struct op *op, uint32_t *budget)
     }
     share->changes = changes;
     if (outcome.kind != OUTCOME_NONE) return outcome;
+    /* The owner that evicts must hear which keys are returned. */
+    execution_begin_branch(coord->env->worker);
     progress = scan_step(share->scan, budget, coord_wall(coord));
+    execution_end_branch();
     if (progress == INDEX_WAITING) op_set_timer(coord, op, 1);
-    if (progress != INDEX_DONE) return outcome_none();
-    outcome = check_again(coord, op);
-    return outcome.kind != OUTCOME_NONE ? outcome : write_results(coord, op);
+    return progress == INDEX_DONE ? end_scan(coord, op) : outcome_none();
 }
 
 /* ---- the queue ---- */
@@ -313,6 +368,13 @@ void
 search_serve_wake(struct coord *coord)
 {
     coord->search_effects->request_steps(coord->effects.self);
+}
+
+void
+search_serve_resume(struct coord *coord, struct op *op)
+{
+    op->retry_ms = INT64_MAX;
+    search_serve_wake(coord);
 }
 
 static struct op *

@@ -1,10 +1,12 @@
 /*
- * serve.h - a primary's part of a search: KULA.SEARCH of format.h.
+ * serve.h - one node's part of a search: KULA.SEARCH of format.h.
  *
  * The op proves that this node leads the slots, and waits for transactions that
  * may have been acknowledged. Then it joins the worker's queue, in STEP_SEARCH.
  * The oldest few ops of the queue scan in turns. Each later one gets a short
  * trial, so that a quick search does not wait for slow ones.
+ *
+ * The waits of own_copy.h happen in the queue, so its limits cover them.
  */
 #ifndef COORD_SEARCH_SERVE_H
 #define COORD_SEARCH_SERVE_H
@@ -20,6 +22,8 @@ struct op *search_serve_next(struct coord *coord);
 /* Let that op scan, and reduce *budget. */
 WARN_UNUSED struct outcome search_serve_step(struct coord *coord, struct op *op,
                                              uint32_t *budget);
+/* The sets have advanced, and own_copy.h has put this op to sleep. */
+void search_serve_resume(struct coord *coord, struct op *op);
 /* An op can go on. */
 void search_serve_wake(struct coord *coord);
 

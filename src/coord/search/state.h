@@ -4,6 +4,7 @@
 #ifndef COORD_SEARCH_STATE_H
 #define COORD_SEARCH_STATE_H
 
+#include "coord/search/own_copy.h"
 #include "coord/state.h"
 #include "storage/index/scan.h"
 
@@ -35,12 +36,15 @@ struct page {
     uint64_t needed;       /* of that, in all, if it was refused */
 };
 
-/* One primary's part; see serve.h. */
+/* One node's part; see serve.h. */
 struct share {
     struct slot_bitmap slots;
     uint64_t mark;     /* leadership_mark() before the proof */
     int64_t proven_ms; /* 0: not yet */
     uint64_t changes;  /* to the ring and its definitions, at the last check */
+    struct copy_history history;
+    struct copy_commit commit;
+    bool is_follower; /* it scans for its own client, and has no `mark` */
     bool is_cancelled;
     bool is_tried; /* ahead of its turn, and it was not quick */
     uint64_t trial_cost;
@@ -61,6 +65,7 @@ struct search {
     bool wants_arrays;  /* even in RESP3 */
     bool reads;         /* the listing brings the content */
     bool has_caught_up; /* with the peers' definitions */
+    bool needs_primary; /* this node's copy has failed it */
     uint32_t spare;     /* candidates listed beyond the page */
     uint32_t misses;    /* listings whose candidates were too few */
     uint32_t failures;  /* of consecutive rounds */
@@ -70,6 +75,7 @@ struct search {
     uint64_t
         awaited; /* bytes of the temporary budget, before it starts again */
     struct page page;
+    struct copy_proof proof; /* zero if the primaries scan */
 };
 
 /* Return the op's search, which is new at the first call. */
@@ -100,6 +106,12 @@ bool search_must_wait(const struct coord *coord, uint64_t bytes);
 /* Charge more bytes to the page. Return false if the budget lacks them. */
 bool search_reserve(const struct coord *coord, struct page *page,
                     uint64_t bytes);
+
+static inline bool
+search_uses_own_copy(const struct search *search)
+{
+    return search->proof.history.set != 0;
+}
 
 /* Return true if somebody waits for the op's reply. */
 static inline bool

@@ -103,10 +103,11 @@ coord_probe_scans(const struct node *node)
     return (uint32_t)(bytes / sizeof(uint64_t));
 }
 
-uint64_t
-coord_probe_scan_bytes(const struct node *node)
+/* Return the number of open scans, and add up their bytes. */
+static uint32_t
+survey_scans(const struct node *node, uint64_t *bytes)
 {
-    uint64_t bytes = 0;
+    uint32_t count = 0;
 
     for (uint32_t i = 0; i < node->worker_count; i++) {
         const struct op *op = node->workers[i].coord->oldest;
@@ -114,10 +115,28 @@ coord_probe_scan_bytes(const struct node *node)
         for (; op != NULL; op = op->newer) {
             const struct share *share = op->search ? op->search->share : NULL;
 
-            if (share != NULL && share->scan != NULL)
-                bytes += scan_bytes(share->scan);
+            if (share == NULL || share->scan == NULL) continue;
+            *bytes += scan_bytes(share->scan);
+            count++;
         }
     }
+    return count;
+}
+
+uint32_t
+coord_probe_open_scans(const struct node *node)
+{
+    uint64_t bytes = 0;
+
+    return survey_scans(node, &bytes);
+}
+
+uint64_t
+coord_probe_scan_bytes(const struct node *node)
+{
+    uint64_t bytes = 0;
+
+    (void)survey_scans(node, &bytes);
     return bytes;
 }
 

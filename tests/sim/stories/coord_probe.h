@@ -27,6 +27,8 @@ uint32_t coord_probe_surplus_sets(const struct node *node);
 uint32_t coord_probe_proofs(const struct node *node);
 /* Count the node's scans that have begun or are queued. */
 uint32_t coord_probe_scans(const struct node *node);
+/* Count those that have begun. */
+uint32_t coord_probe_open_scans(const struct node *node);
 /* Return the bytes of their results so far. */
 uint64_t coord_probe_scan_bytes(const struct node *node);
 /* Give those no further steps, or let them go on. */

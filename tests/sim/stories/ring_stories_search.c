@@ -53,14 +53,29 @@ nodes_with_documents(uint32_t nodes, uint64_t seed)
                   .seed = seed, .nodes = 1, .workers = 2, .log = &QUICK}));
 }
 
+/* Under this scope, a follower leaves its searches to the primary. */
+static struct sim *
+at_primaries(struct sim *sim, uint32_t nodes)
+{
+    if (nodes > 1) sim_set_setting(sim, SETTING_SCOPE, "local");
+    (void)sim_run_for(sim, 1000);
+    return sim;
+}
+
 /* Append a search that matches every document, but reads each many times. */
+static void
+put_search(struct buf *out, uint32_t words, const char *options)
+{
+    buf_must_printf(out, "FT.SEARCH i \"");
+    for (uint32_t i = 0; i < words; i++)
+        buf_must_printf(out, "-*000x%u* ", i);
+    buf_must_printf(out, "\" %s\r\n", options);
+}
+
 static void
 put_slow_search(struct buf *out, const char *options)
 {
-    buf_must_printf(out, "FT.SEARCH i \"");
-    for (uint32_t i = 0; i < SLOW_WORDS; i++)
-        buf_must_printf(out, "-*000x%u* ", i);
-    buf_must_printf(out, "\" %s\r\n", options);
+    put_search(out, SLOW_WORDS, options);
 }
 
 static void
@@ -89,9 +104,11 @@ proofs_at(struct sim *sim, uint32_t node)
 static void
 hold_scan(struct sim *sim, uint32_t node)
 {
-    for (uint32_t ms = 0; ms < 1000 && scans_at(sim, node) == 0; ms++)
+    for (uint32_t ms = 0; coord_probe_open_scans(sim_node(sim, node)) == 0;
+         ms++) {
+        cr_assert(ms < 1000, "node %u does not scan", node);
         (void)sim_run_for(sim, 1);
-    cr_assert(scans_at(sim, node) > 0);
+    }
     coord_probe_hold_scans(sim_node(sim, node), true);
 }
 
@@ -259,6 +276,211 @@ CASE(search, a_proof_covers_more_sets_than_the_next_generation_has)
     sim_free(sim);
 }
 
+/* ---- followers of an undivided ring ---- */
+
+#define ONE_MORE "*1\r\n:201\r\n"
+
+static const struct sim_ring FIVE = {
+    .replicas = 5, .read_quorum = 3, .write_quorum = 3};
+
+/* Every node has its rows, and has compared its definitions. */
+static struct sim *
+at_rest(struct sim *sim)
+{
+    (void)sim_run_for(with_documents(sim), 2000);
+    return sim;
+}
+
+/* Return a bit for each node that scans for a search through `node`. */
+static uint32_t
+scanners(struct sim *sim, uint32_t nodes, uint32_t node)
+{
+    struct buf line = {0};
+    uint32_t seen = 0;
+
+    put_search(&line, SLOW_WORDS / 6, "LIMIT 0 0");
+    buf_must_add(&line, "", 1);
+    sim_say(sim, node, 0, line.data);
+    buf_deinit(&line);
+    for (uint32_t ms = 0; ms < 200; ms++) {
+        (void)sim_run_for(sim, 1);
+        for (uint32_t i = 0; i < nodes; i++) {
+            if (sim_is_up(sim, i) && coord_probe_open_scans(sim_node(sim, i)))
+                seen |= 1U << i;
+        }
+    }
+    HEARS(sim, node, 1, ALL);
+    return seen;
+}
+
+static void
+earn_lease(struct sim *sim, uint32_t node)
+{
+    for (uint32_t i = 0; i < 20; i++) {
+        SAYS(sim, node, COUNT, ALL);
+        (void)sim_run_for(sim, 10);
+    }
+}
+
+CASE(search, every_node_of_an_undivided_ring_scans_for_its_clients)
+{
+    const struct sim_ring *rings[] = {&SLOPPY, &STRICT, &FIVE};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(rings); i++) {
+        uint32_t nodes = rings[i]->replicas;
+        struct sim *sim = at_rest(ring_of(rings[i], nodes, 25));
+        uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
+
+        for (uint32_t each = 0; each < nodes; each++)
+            cr_assert(eq(u32, scanners(sim, nodes, each), 1U << each));
+        sim_crash(sim, (primary + 2) % nodes, false);
+        (void)sim_run_for(sim, 5000);
+        cr_assert(eq(u32, scanners(sim, nodes, node), 1U << node));
+        at_primaries(sim, nodes);
+        cr_assert(eq(u32, scanners(sim, nodes, node), 1U << primary));
+        sim_free(sim);
+    }
+}
+
+/* The other follower commits the write. After 50 ms, the primary scans. */
+CASE(search, a_follower_that_is_behind_sees_the_last_write)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 26));
+        uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+
+        if (i % 2 == 1) earn_lease(sim, node);
+        sim_slow(sim, primary, node, i < 2 ? 25 : 150);
+        SAYS(sim, primary, "HSET d:new n 1", ":1\r\n");
+        SAYS(sim, node, COUNT, ONE_MORE);
+        sim_free(sim);
+    }
+}
+
+CASE(search, a_follower_without_a_proof_leaves_the_scan_to_the_primary)
+{
+    struct sim *sim = at_rest(ring_of(&STRICT, 3, 27));
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+
+    sim_slow(sim, primary, node, 100);
+    sim_slow(sim, (primary + 2) % 3, node, 100);
+    cr_assert(eq(u32, scanners(sim, 3, node), 1U << primary));
+    sim_free(sim);
+}
+
+CASE(search, a_follower_does_not_wait_for_one_slow_owner)
+{
+    struct sim *sim = at_rest(ring_of(&FIVE, 5, 33));
+    uint32_t primary = leader(sim, 5), node = (primary + 1) % 5;
+
+    sim_set_setting(sim, SETTING_READ_LEASE_MS, "0");
+    for (uint32_t i = 2; i < 5; i++) {
+        sim_slow(sim, (primary + i) % 5, node, 100);
+        cr_assert(eq(u32, scanners(sim, 5, node), 1U << node));
+        sim_slow(sim, (primary + i) % 5, node, 1);
+    }
+    sim_free(sim);
+}
+
+CASE(search, a_follower_with_a_lease_asks_nobody)
+{
+    struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 28));
+    uint32_t node = (leader(sim, 3) + 1) % 3;
+    uint64_t heard = 0;
+
+    earn_lease(sim, node);
+    sim_partition(sim, 1U << node, 7 ^ 1U << node);
+    sim_send(sim, sim_connect(sim, node, 0, &heard, NULL, count_bytes),
+             BYTES_LIT(COUNT "\r\n"));
+    (void)sim_run_for(sim, 30);
+    cr_assert(eq(u64, heard, strlen(ALL)));
+    sim_free(sim);
+}
+
+/* The write reaches two of five copies during the scan. If the search showed
+ * it, the next one at another node could lack it. */
+CASE(search, a_reply_waits_for_the_commit_of_what_the_scan_saw)
+{
+    for (uint32_t is_follower = 0; is_follower < 2; is_follower++) {
+        struct sim *sim = at_rest(ring_of(&FIVE, 5, 29));
+        uint32_t primary = leader(sim, 5), node = (primary + is_follower) % 5;
+        struct buf line = {0};
+        uint64_t heard = 0;
+
+        put_slow_search(&line, "LIMIT 0 0");
+        sim_send(sim, sim_connect(sim, node, 0, &heard, NULL, count_bytes),
+                 buf_bytes(&line));
+        hold_scan(sim, node);
+        for (uint32_t i = 2; i < 5; i++)
+            sim_cut(sim, primary, (primary + i) % 5, true);
+        sim_say(sim, primary, 1, "HSET d:100 n 1\r\n");
+        (void)sim_run_for(sim, 20);
+        release_scan(sim, node);
+        (void)sim_run_for(sim, 150);
+        cr_assert(eq(u64, heard, 0));
+        sim_heal(sim);
+        (void)sim_run_for(sim, 20);
+        cr_assert(eq(u64, heard, strlen(ALL)));
+        buf_deinit(&line);
+        sim_free(sim);
+    }
+}
+
+/* The follower loses slots, and frees their rows. */
+CASE(search, a_follower_gives_up_its_scan_when_the_ring_divides)
+{
+    struct sim *sim = at_rest(ring_with_spares(7, 3, 30));
+    uint32_t node = (leader(sim, 3) + 1) % 3;
+
+    say_slow_search(sim, node, "LIMIT 0 0");
+    hold_scan(sim, node);
+    for (uint32_t i = 3; i < 7; i++)
+        sim_start(sim, i);
+    becomes_quiet(sim, 7, QUIET_MS);
+    release_scan(sim, node);
+    HEARS(sim, node, 1, ALL);
+    sim_free(sim);
+}
+
+CASE(search, a_follower_that_was_cut_off_does_not_use_an_old_definition)
+{
+    struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 31));
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+    const char *reply = "-";
+
+    sim_partition(sim, 1U << node, 7 ^ 1U << node);
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, primary, "FT.DROPINDEX i", OK);
+    SAYS(sim, primary, "FT.CREATE i PREFIX 1 d:10 SCHEMA n NUMERIC", OK);
+    sim_heal(sim);
+    for (int64_t end_ms = sim_now_ms(sim) + 10000;
+         *reply == '-' && sim_now_ms(sim) < end_ms;)
+        reply = sim_call(sim, node, COUNT);
+    cr_assert_str_eq(reply, "*1\r\n:10\r\n");
+    sim_free(sim);
+}
+
+/* Only the primary evicts, and the key is its oldest. */
+CASE(search, a_document_that_a_follower_returns_is_not_evicted)
+{
+    struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 32));
+    uint32_t node = (leader(sim, 3) + 1) % 3;
+    char line[2100];
+
+    sim_set_setting(sim, SETTING_MAXMEMORY, "16mb");
+    for (uint32_t i = 0; i < 3; i++)
+        store_limit(sim_store(sim, i), 1 << 20, POLICY_ALLKEYS_LRU);
+    for (uint32_t i = 0; i < 1500; i++) {
+        if (i % 10 == 0)
+            SAYS(sim, node, "FT.SEARCH i @n==100 NOCONTENT",
+                 "*2\r\n:1\r\n$5\r\nd:100\r\n");
+        (void)snprintf(line, sizeof(line), "HSET e:%u t %02000u", i, i);
+        SAYS(sim, node, line, ":1\r\n");
+    }
+    cr_assert_str_neq(sim_call(sim, node, COUNT), ALL);
+    sim_free(sim);
+}
+
 /* ---- timeouts ---- */
 
 /* A strict ring has no leases. With this timeout, a primary gets 262 ms for a
@@ -285,7 +507,7 @@ delay_proofs(struct sim *sim, uint32_t primary, int64_t ms)
 
 CASE(search, it_is_repeated_if_a_primary_gives_up_before_the_timeout)
 {
-    struct sim *sim = impatient_ring(19);
+    struct sim *sim = at_primaries(impatient_ring(19), 3);
     uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
 
     sim_say(sim, node, 0, COUNT "\r\n");
@@ -328,7 +550,8 @@ CASE(search, a_request_that_was_held_up_still_waits_for_the_proof)
  * takes longer than the timeout to connect. */
 CASE(search, it_waits_longer_for_a_primary_after_a_failure)
 {
-    struct sim *sim = with_documents(ring_with_spares(3, 3, 21));
+    struct sim *sim =
+        at_primaries(with_documents(ring_with_spares(3, 3, 21)), 3);
     uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
     int64_t until_ms = sim_now_ms(sim) + 1600;
 
@@ -348,7 +571,7 @@ CASE(search, it_waits_longer_for_a_primary_after_a_failure)
 CASE(search, a_search_keeps_its_place_and_outlasts_the_timeout)
 {
     for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
-        struct sim *sim = nodes_with_documents(nodes, 4);
+        struct sim *sim = at_primaries(nodes_with_documents(nodes, 4), nodes);
         uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
         struct buf lines = {0};
 
@@ -370,7 +593,7 @@ CASE(search, a_search_keeps_its_place_and_outlasts_the_timeout)
 
 CASE(search, it_starts_again_after_a_failover)
 {
-    struct sim *sim = nodes_with_documents(3, 5);
+    struct sim *sim = at_primaries(nodes_with_documents(3, 5), 3);
     uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
 
     say_slow_search(sim, node, "LIMIT 0 0");
@@ -415,7 +638,7 @@ CASE(search, it_starts_again_after_a_rule_has_moved_keys)
 CASE(search, it_notices_that_its_index_was_dropped)
 {
     for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
-        struct sim *sim = nodes_with_documents(nodes, 8);
+        struct sim *sim = at_primaries(nodes_with_documents(nodes, 8), nodes);
         uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
 
         SAYS(sim, 0, "FT.CREATE j PREFIX 1 d: SCHEMA n NUMERIC t TEXT", OK);
@@ -456,7 +679,7 @@ queue_searches(struct sim *sim, uint32_t node, uint32_t primary,
 CASE(search, scans_end_when_their_clients_close)
 {
     for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
-        struct sim *sim = nodes_with_documents(nodes, 9);
+        struct sim *sim = at_primaries(nodes_with_documents(nodes, 9), nodes);
         uint32_t primary = leader(sim, nodes), node = (primary + 1) % nodes;
         struct sim_conn *conns[40];
 
@@ -472,7 +695,7 @@ CASE(search, scans_end_when_their_clients_close)
 
 CASE(search, scans_end_when_their_link_closes)
 {
-    struct sim *sim = nodes_with_documents(3, 10);
+    struct sim *sim = at_primaries(nodes_with_documents(3, 10), 3);
     uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
     struct sim_conn *conns[40];
 
@@ -560,7 +783,7 @@ CASE(search, a_large_result_waits_for_the_temporary_budget)
 
 CASE(search, timeout_ends_a_search_that_waits_for_its_primary)
 {
-    struct sim *sim = nodes_with_documents(3, 11);
+    struct sim *sim = at_primaries(nodes_with_documents(3, 11), 3);
     uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
 
     say_slow_search(sim, node, "TIMEOUT 300");

@@ -51,8 +51,8 @@ execution_end_leased(void)
 /* In lock_order.worker, beside the index, while the sets are not held. */
 enum { EXECUTION_IN_BRANCH = 0x80 };
 
-/* Around a transaction's branch. It is not admitted and holds nothing, but the
- * other owners must hear of its reads. */
+/* Around a transaction's branch, or a step of a search. It is not admitted and
+ * holds nothing, but the other owners must hear of its reads. */
 static inline void
 execution_begin_branch(uint32_t worker)
 {

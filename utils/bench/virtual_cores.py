@@ -52,6 +52,7 @@ LOADS = {
     "set": Load("SET, pipeline 16", 1, 16, {"command": SET}),
     "set1": Load("Lone SET", 1, 1, {"command": SET}),
     "incr": Load("INCR, pipeline 16", 1, 16, {"command": "INCR n:KEY"}),
+    "incr1": Load("Lone INCR", 1, 1, {"command": "INCR n:KEY"}),
     "lpush": Load("LPUSH, pipeline 16", 1, 16,
                   {"command": "LPUSH l:KEY VALUE"}),
 }

@@ -366,6 +366,32 @@ CASE(datacenters, a_write_waits_for_slow_local_owners_but_not_for_hung_ones)
     sim_free(sim);
 }
 
+/* Only remote owners have the dead primary's last entry, so one of them leads
+ * until the home has caught up. */
+CASE(datacenters, the_home_reads_what_a_remote_primary_has_written)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 431);
+    uint32_t primary;
+    char expected[32];
+
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, 0, "SET count 0", OK);
+    primary = primary_of(sim, 0, NODES, "count");
+    for (uint32_t node = 0; node < NODES; node += 2) {
+        if (node != primary) sim_cut(sim, primary, node, true);
+    }
+    sim_say(sim, primary, primary, "SET count 0\r\n");
+    (void)sim_run_for(sim, WAN_MS);
+    sim_crash(sim, primary, false);
+    for (uint32_t count = 1; count <= 5; count++) {
+        (void)snprintf(expected, sizeof(expected), ":%u\r\n", count);
+        SAYS(sim, 1, "INCR count", expected);
+        (void)snprintf(expected, sizeof(expected), "$1\r\n%u\r\n", count);
+        SAYS(sim, (primary + 2) % NODES, "GET count", expected);
+    }
+    sim_free(sim);
+}
+
 CASE(datacenters, safe_conditional_writes_need_a_majority_of_all_owners)
 {
     struct sim *sim = ring_of(&LOCAL, NODES, 408);

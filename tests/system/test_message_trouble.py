@@ -2,14 +2,16 @@
 
 import contextlib
 import itertools
+import os
 import threading
 import time
 
 import pytest
 import redis
 
-from harness import SERVER, wait_for
+from harness import SERVER, run, wait_for
 from releases import LATEST, old_server
+from small_disk import leave_free, small_disks
 from test_pubsub import receive, subscribe
 
 SCRIPT = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'c', ARGV[1])"
@@ -132,6 +134,38 @@ def test_a_restarted_publisher_reports_what_it_owed(start_ring):
     home.start()
     wait_for(lambda: total([far], "pubsub_loss_disconnections") == 1)
     wait_for(lambda: not any(debts.read_bytes()))
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("is_read_only", [False, True])
+def test_a_publisher_that_cannot_save_its_debt_hides_no_loss(make_ring,
+                                                             is_read_only):
+    ring = make_ring(3, "--save", "", relay=True)
+    home, far = ring[0], ring[1]
+    with small_disks([home], 4):
+        ring.start()
+        listener = subscribe(far, "c")
+        debts = home.dir / "kula.debts"
+        wait_for(lambda: not any(debts.read_bytes()))
+        if is_read_only:
+            run("mount", "-o", "remount,ro", home.dir, check=True)
+        else:  # a write in place needs space, as with copy-on-write
+            size = debts.stat().st_size
+            os.truncate(debts, 0)
+            os.truncate(debts, size)
+            leave_free(home, 0)
+        ring.cut(home, far)
+        home.call("PUBLISH", "c", "owed")
+        assert "kula.debts" in home.log()
+        home.kill()
+        if not is_read_only:
+            (home.dir / "other").unlink()
+        home.start(wait=False)
+        ring.heal()
+        wait_for(lambda: total([far], "pubsub_loss_disconnections") == 1)
+        with pytest.raises(redis.ConnectionError):
+            while True:  # the relay may still deliver the message
+                listener.connection.read_response()
 
 
 @pytest.mark.full

@@ -248,18 +248,43 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 
 /* ---- the last life ---- */
 
+static const struct hub_debts_file no_debts;
+
+/* An empty file counts as damaged, so the next run owes everything. Unlike any
+ * write, that needs no space even on a copy-on-write file system. */
+static void
+owe_everything(const struct ring_setup *setup)
+{
+    int fd = openat(setup->dir_fd, file_names[NODE_FILE_DEBTS],
+                    O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+    if (fd < 0) return;
+    (void)fsync(fd);
+    (void)fsync(setup->dir_fd);
+    (void)close(fd);
+}
+
+/* Return true if the last run may have had no way to record a debt. */
+static bool
+is_read_only(const struct ring_setup *setup)
+{
+    return !setup->is_transient &&
+           faccessat(setup->dir_fd, ".", W_OK, 0) != 0 &&
+           faccessat(setup->dir_fd, file_names[NODE_FILE_DEBTS], W_OK, 0) != 0;
+}
+
 /* It is created early, so that a full disk can still overwrite it. */
 static void
 load_debts(struct ring_setup *setup)
 {
-    static const struct hub_debts_file none;
     char why[SMALL_FILE_WHY];
     int err = small_file_load(setup->dir_fd, file_names[NODE_FILE_DEBTS],
-                              sizeof(none), &setup->debts, why);
+                              sizeof(no_debts), &setup->debts, why);
 
+    if (is_read_only(setup)) err = ERR_SYSTEM;
     if (err == ERR_UNKNOWN) {
         (void)ring_setup_save(setup, NODE_FILE_DEBTS,
-                              bytes_of(&none, sizeof(none)));
+                              bytes_of(&no_debts, sizeof(no_debts)));
     } else if (err == ERR_OK && setup->debts.used > 0) {
         setup->ring.debts = buf_bytes(&setup->debts);
     } else {
@@ -381,6 +406,9 @@ ring_setup_save(struct ring_setup *setup, enum node_file file,
           (file == NODE_FILE_CEILING || file == NODE_FILE_STOPPED))))
         err = small_file_overwrite(setup->dir_fd, file_names[file], bytes,
                                    ignored);
+    if (err != ERR_OK && file == NODE_FILE_DEBTS &&
+        !bytes_equal(bytes, bytes_of(&no_debts, sizeof(no_debts))))
+        owe_everything(setup);
     if (err != ERR_OK && !setup->cannot_save[file]) {
         log_line(LOG_LEVEL_WARNING,
                  "%s: ring state was not saved and may be lost on restart; "

@@ -20,6 +20,13 @@ WAY_OUT = 'save ""'
 NO_LINKS = """#include <errno.h>
 int linkat(int a, const char *b, int c, const char *d, int e)
 { errno = EPERM; return -1; }"""
+DIES_AT_ITS_LOG = """#include <signal.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int mkdirat(int fd, const char *name, unsigned mode)
+{ if (!strcmp(name, "appendonlydir")) raise(SIGKILL);
+  return syscall(SYS_mkdirat, fd, name, mode); }"""
 full = pytest.mark.full
 
 
@@ -111,6 +118,83 @@ def test_a_crash_while_the_log_fills_keeps_the_snapshot(make_ring, has_peer):
             member.kill()
         (node.dir / "other").unlink()
         assert ring.start()[-1].call("DBSIZE") == 200
+
+
+def crash_while_the_log_fills(node):
+    leave_free(node, 14 * MIB)
+    node.call("CONFIG", "SET", "appendonly", "yes")
+    wait_for(lambda: node.info()["aof_last_write_status"] == "err")
+    node.kill()
+    (node.dir / "other").unlink()
+    return node.start()
+
+
+def set_large_keys(node, letter):
+    """Set all keys in one command, to values that do not compress."""
+    node.client().mset({key: letter + os.urandom(100_000)
+                        for key in range(200)})
+
+
+def letters(node):
+    return {node.call("GETRANGE", key, 0, 0) for key in range(200)}
+
+
+@pytest.mark.ci
+def test_a_crash_while_the_log_fills_splits_no_command(make_node):
+    node = make_node()
+    with small_disks([node], 96):
+        set_large_keys(node.start(), b"a")
+        node.call("SAVE")
+        wait_for(lambda: not (node.dir / "snapshot.tmp").exists())
+        set_large_keys(node, b"b")
+        assert letters(crash_while_the_log_fills(node)) == {"a"}
+        set_large_keys(node, b"c")
+        node.kill()
+        assert letters(node.start()) == {"c"}
+        assert "damaged" not in node.log()
+
+
+@pytest.mark.parametrize("attempts", [
+    pytest.param(1, marks=pytest.mark.ci), pytest.param(2, marks=full)])
+def test_a_log_that_is_turned_off_and_on_survives_a_crash(make_node, attempts):
+    node = make_node()
+    with small_disks([node], 128):
+        node.start().call("CONFIG", "SET", "appendonly", "yes")
+        set_large_keys(node, b"a")
+        wait_for(lambda: node.call("WAITAOF", 1, 0, 0) == [1, 0])
+        (node.dir / "snapshot.tmp").touch()  # so no save succeeds
+        node.call("CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
+        node.call("CONFIG", "SET", "appendonly", "no")
+        # Deleting that log would otherwise make space for the next one.
+        run("cp", "-al", node.dir / "appendonlydir", node.dir / "links",
+            check=True)
+        set_large_keys(node, b"b")
+        for _ in range(attempts - 1):
+            leave_free(node, 14 * MIB)
+            node.call("CONFIG", "SET", "appendonly", "yes")
+            wait_for(lambda: node.info()["aof_last_write_status"] == "err")
+            node.call("CONFIG", "SET", "appendonly", "no")
+            (node.dir / "other").unlink()
+        assert letters(crash_while_the_log_fills(node)) == {"a"}
+        assert "damaged" not in node.log()
+
+
+@pytest.mark.parametrize("restarts_first", [
+    pytest.param(False, marks=pytest.mark.ci), pytest.param(True, marks=full)])
+def test_a_crash_at_the_first_join_keeps_the_snapshot(make_ring, tmp_path,
+                                                      restarts_first):
+    ring, dying = make_ring(1), preload(DIES_AT_ITS_LOG, tmp_path)
+    fill(ring[0].start(env=dying), "alone")
+    ring[0].call("SAVE")
+    wait_for(lambda: "Snapshot saved" in ring[0].log())
+    if restarts_first:
+        ring[0].kill()
+        assert values(ring[0].start(env=dying)) == {"alone"}
+    ring.add(1)
+    ring[1].start(wait=False)
+    assert ring[0].wait() == -signal.SIGKILL
+    assert values(ring.start()[1]) == {"alone"}
+    assert values(kill_all(ring)[0]) == {"alone"}
 
 
 @pytest.mark.ci
@@ -381,3 +465,20 @@ def test_an_old_log_is_loaded_only_if_it_is_current(make_ring, count,
     for _ in range(2):
         assert values(ring.start()[0]) == {None if is_abandoned else "logged"}
         stop_all(ring)
+
+
+@full
+def test_a_snapshot_from_before_an_old_ring_is_not_loaded(make_ring):
+    """Release 1.0 leaves the snapshot's marker when its node joins a ring."""
+    ring, old = make_ring(1), old_server(LATEST)
+    use(ring, old)
+    stop_all(ring.start())
+    use(ring, SERVER)
+    fill(ring.start()[0], "deleted")
+    stop_all(ring)
+    ring.add(2)
+    use(ring, old)
+    ring.start()[0].call("FLUSHALL")
+    stop_all(ring)
+    use(ring, SERVER)
+    assert values(ring.start()[0]) == {None}

@@ -116,6 +116,29 @@ def test_a_closed_log_lasts_until_a_snapshot_replaces_it(start_node):
 
 
 @pytest.mark.ci
+@pytest.mark.parametrize("moved, kept", [("appendonlydir", "saved"),
+                                         ("snapshot", "logged")])
+def test_an_abandoned_log_hides_no_later_snapshot(start_node, moved, kept):
+    yes, no = ["--appendonly", "yes"], ["--appendonly", "no"]
+    node = start_node(*yes, "--save", "")
+    node.call("SET", "logged", 1)
+    node.options = no  # a slip, in which nothing is written
+    assert node.restart().call("DBSIZE") == 0
+    node.options = yes + ["--save", ""]
+    assert node.restart().call("KEYS", "*") == ["logged"]
+    node.options = no
+    node.restart().call("SET", "saved", 1)
+    node.stop()
+    node.options = yes
+    for _ in range(2):
+        assert node.start(wait=False).wait() == 1
+    assert "Move 'appendonlydir' away to keep those keys" in node.log()
+    (node.dir / moved).rename(node.dir / "moved")
+    assert node.start().call("KEYS", "*") == [kept]
+    assert node.restart().call("KEYS", "*") == [kept]
+
+
+@pytest.mark.ci
 def test_a_disk_tier_keeps_its_log_by_default(start_node):
     node = start_node("--disk-max-bytes", "64mb")
     node.call("SET", "key", 1)

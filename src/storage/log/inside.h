@@ -89,6 +89,7 @@ struct cleaning {
 struct order {
     bool is_on;
     bool is_due;           /* a mark must precede the next frame */
+    bool began_filling;    /* log_begin_filling() */
     struct log_mark start; /* the first mark of this run */
     uint64_t started_at;   /* the position behind it; 0: not yet written */
     uint64_t marked_id, marked_synced; /* of the last mark before a sync */
@@ -292,6 +293,8 @@ void log_order_missed(struct log *log);
 bool log_order_copied(struct log *log, uint64_t place);
 /* Append a mark with the log's present state. It may be missed. */
 void log_order_mark(struct log *log, uint8_t flags);
+/* Return the flags that every mark and END has now. */
+uint8_t log_order_flags(const struct log *log);
 /* The same, if it has news and fits into the current segment. */
 void log_order_before_sync(struct log *log);
 

@@ -210,10 +210,8 @@ log_spare(const struct log *log)
 bool
 log_end_segment(struct log *log, struct segment *segment)
 {
-    const struct log_frame end = {
-        .kind = LOG_KIND_END,
-        .flags =
-            log->order.is_on && log_is_missing(log) ? LOG_MARK_MISSING : 0};
+    const struct log_frame end = {.kind = LOG_KIND_END,
+                                  .flags = log_order_flags(log)};
 
     segment->has_end = log_put_in(log, segment, &end);
     return segment->has_end;

@@ -30,15 +30,49 @@ log_keep_order(struct log *log, const struct log_prefix *prefix)
     lock_drop(&log->lock);
 }
 
+void
+log_begin_filling(struct log *log)
+{
+    lock_take(&log->lock);
+    ASSERT(log->order.started_at == 0);
+    log->order.began_filling = log->order.is_on;
+    lock_drop(&log->lock);
+}
+
+/* Once an adopted segment may go, recovery needs the later frames. */
+static bool
+is_filling(const struct log *log)
+{
+    return log->order.began_filling && log->remove_below == 0;
+}
+
+bool
+log_is_filling(struct log *log)
+{
+    bool is;
+
+    lock_take(&log->lock);
+    is = is_filling(log);
+    lock_drop(&log->lock);
+    return is;
+}
+
 /* ---- marks ---- */
+
+uint8_t
+log_order_flags(const struct log *log)
+{
+    return log->order.is_on && (log_is_missing(log) || is_filling(log))
+               ? LOG_MARK_MISSING
+               : 0;
+}
 
 static struct log_frame
 frame_of(const struct log *log, uint8_t flags, struct bytes payload)
 {
-    if (log_is_missing(log)) flags |= LOG_MARK_MISSING;
     return (struct log_frame){.slot = LOG_ANY_SLOT,
                               .kind = LOG_KIND_MARK,
-                              .flags = flags,
+                              .flags = flags | log_order_flags(log),
                               .payload = payload};
 }
 
@@ -138,8 +172,10 @@ synced_place(const struct log *log)
 static struct log_frame
 present_mark(const struct log *log, uint8_t flags, char out[LOG_MARK_BYTES])
 {
+    /* Recovery never cuts below a place that is called synced. */
     const struct log_mark mark = {.boot = log->order.start.boot,
-                                  .synced = synced_place(log),
+                                  .synced =
+                                      is_filling(log) ? 0 : synced_place(log),
                                   .base = log->remove_below};
 
     log_mark_write(&mark, out);

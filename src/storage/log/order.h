@@ -15,6 +15,13 @@
  * needs an empty prefix. One that is ordered already stays as it is. */
 void log_keep_order(struct log *log, const struct log_prefix *prefix);
 
+/* The adopted segments have older data than the store, which is about to be
+ * rewritten. Until then recovery keeps only those segments, since a mix of both
+ * could have a part of a transaction. Call it before the first frame. */
+void log_begin_filling(struct log *log);
+/* Return true until the adopted segments have begun to be replaced. */
+bool log_is_filling(struct log *log);
+
 /* Return true once this run's first mark is durable. Until then the next
  * recovery may not notice this run, nor that its frames are lost. */
 bool log_has_started(struct log *log);

@@ -85,8 +85,10 @@ loader_main(void *argument)
     if (setup->temporary != NULL) {
         log_setup_close(setup);
         setup->damage = (struct log_damage){0};
-        setup->has_last_snapshot = err == ERR_OK;
-        if (err == ERR_OK) log_setup_follow_settings(setup);
+        if (err == ERR_OK) {
+            log_setup_note_last_snapshot(setup);
+            log_setup_follow_settings(setup);
+        }
     }
     lock_drop(&setup->lock);
     if (err == ERR_OK) node_end_load(setup->node);

@@ -14,11 +14,13 @@
 #include "node/storage/save.h"
 #include "redis/command/server/info/info.h"
 #include "redis/command/server/save_rules.h"
+#include "storage/log/order.h"
 #include "storage/log/room.h"
 #include "storage/persist/set_recovery.h"
 #include "system/os/disk/file_memory.h"
 #include "system/os/disk/log_space.h"
 #include "system/os/disk/snapshot_dir.h"
+#include "system/os/process/clock.h"
 #include "system/os/process/process.h"
 #include "system/server/wall_time.h"
 
@@ -121,7 +123,8 @@ note_kept(const struct log_setup *setup)
             save_rules_apply(node_shared(setup->node)))
             return;
     }
-    if (log_disk_note(setup->disk, LOG_DISK_IMPLIED, is_next_source(setup)) ==
+    if (log_disk_note(setup->disk, LOG_DISK_SUPERSEDED, false) == ERR_OK &&
+        log_disk_note(setup->disk, LOG_DISK_IMPLIED, is_next_source(setup)) ==
             ERR_OK &&
         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
             ERR_OK &&
@@ -213,6 +216,18 @@ empty_recovery(void)
     return recovery;
 }
 
+/* Give the replica sets a log that has none of their present records. */
+static void
+begin_ordered_log(struct log_setup *setup, bool is_filling)
+{
+    struct set_recovery *recovery = empty_recovery();
+
+    if (is_filling) recovery->prefix.cut = setup->saved_end;
+    node_begin_ordered_log(setup->node, setup->log, recovery,
+                           wall_time_ms(setup->node));
+    if (is_filling) log_begin_filling(setup->log);
+}
+
 /* Compaction needs several segments, so a small disk gets small ones. On a full
  * disk, a spare one must still hold the live data of any existing file. */
 static uint32_t
@@ -264,8 +279,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
                        wall_time_ms(setup->node));
         setup->recovery = NULL;
     } else if (setup->is_ordered) {
-        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
-                               wall_time_ms(setup->node));
+        begin_ordered_log(setup, setup->saved_end != 0);
     }
     if (log_disk_start(log_setup_disk(setup), setup->log, moved, setup) !=
         ERR_OK) {
@@ -296,6 +310,8 @@ log_setup_close(struct log_setup *setup)
         if (setup->temporary != NULL) log_discard(setup->log);
         log_disk_stop(log_setup_disk(setup));
         atomic_store(&setup->kicked, NULL);
+        if (setup->temporary == NULL && !log_is_filling(setup->log))
+            setup->saved_end = 0;
         setup->next_id = log_next_id(setup->log);
         setup->position = log_position(setup->log);
     }
@@ -334,15 +350,40 @@ log_setup_open_temporary(struct log_setup *setup)
 }
 
 void
+log_setup_note_last_snapshot(struct log_setup *setup)
+{
+    setup->has_last_snapshot = true;
+    if (atomic_load(&log_setup_facts(setup)->is_reloaded))
+        snapshot_dir_note_single(setup->dir_fd, clock_wall_us() / 1000);
+}
+
+/* This run has not loaded that log, perhaps by mistake, so it is not deleted.
+ */
+static void
+supersede_log(const struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+
+    if (store_count_all(node_shared(setup->node)->store) > 0 &&
+        rdb_load_has_segments(setup->settings, setup->dir_fd))
+        (void)log_disk_note_in(setup->dir_fd, name, LOG_DISK_SUPERSEDED);
+    mem_free(name);
+}
+
+void
 log_setup_note_snapshot(struct log_setup *setup)
 {
     log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
     save_note_error(setup->node, 0);
-    setup->has_last_snapshot = save_rules_can_apply(node_shared(setup->node));
-    /* A start would prefer the log that this run ended. */
-    if (!log_setup_is_wanted(setup) &&
-        save_rules_apply(node_shared(setup->node)))
-        log_setup_discard(setup);
+    setup->has_last_snapshot = false;
+    if (save_rules_can_apply(node_shared(setup->node)))
+        log_setup_note_last_snapshot(setup);
+    if (log_setup_is_wanted(setup) ||
+        !save_rules_apply(node_shared(setup->node)))
+        return;
+    /* A start would prefer a log. */
+    log_setup_discard(setup);
+    supersede_log(setup);
 }
 
 static void
@@ -385,6 +426,7 @@ log_setup_remove(struct log_setup *setup)
     int err = log_setup_open_disk(setup);
 
     if (err != ERR_OK) return err;
+    setup->saved_end = 0;
     err = log_disk_list(setup->disk, &files, &count);
     if (err == ERR_OK) err = log_disk_untrack(setup->disk, UINT64_MAX);
     if (err == ERR_OK) err = log_disk_remove(setup->disk, files, count);
@@ -406,33 +448,53 @@ log_setup_discard(struct log_setup *setup)
         (void)!log_setup_remove(setup);
 }
 
-/* Put the snapshot's segments into the log's directory, which has none. */
-static int
-adopt_snapshot(struct log_setup *setup, struct log_disk_file **files,
-               uint32_t *count)
+int
+log_setup_link_snapshot(struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
-    int err = snapshot_dir_link(setup->dir_fd, name);
+    int err = log_setup_remove(setup);
+
+    if (err == ERR_OK) err = snapshot_dir_link(setup->dir_fd, name);
+    mem_free(name);
+    return err;
+}
+
+/* Return true if no snapshot has replaced the log that this run has closed. */
+static bool
+has_closed_log(const struct log_setup *setup)
+{
+    return setup->disk != NULL && !log_setup_has_tier(setup) &&
+           log_disk_has(setup->disk, LOG_DISK_IMPLIED);
+}
+
+/* Leave only the latest saved data in the log's directory, if there is any. */
+static int
+keep_saved_data(struct log_setup *setup)
+{
     bool is_valid;
 
-    mem_free(name);
+    if (has_closed_log(setup)) return ERR_OK;
+    if (!setup->has_last_snapshot || log_setup_link_snapshot(setup) != ERR_OK)
+        return log_setup_remove(setup);
     (void)log_disk_check(setup->disk, &is_valid);
-    return err == ERR_OK ? log_disk_list(setup->disk, files, count) : err;
+    return ERR_OK;
 }
 
 /* From now on a start loads the log, which lacks keys until its rewrite ends.
- * So it begins with the snapshot, and a crash loses nothing that was saved. The
- * rewrite lists the keys of each slot, which drops those deleted since. */
+ * So it begins with what a start would have loaded, and a crash returns to
+ * that. The rewrite lists the keys of each slot, which drops those deleted
+ * since. */
 int
 log_setup_open_new(struct log_setup *setup)
 {
     struct log_disk_file *files = NULL;
     uint32_t count = 0;
-    int err = log_setup_remove(setup);
+    int err = keep_saved_data(setup);
 
-    if (err == ERR_OK && setup->has_last_snapshot &&
-        adopt_snapshot(setup, &files, &count) != ERR_OK)
-        err = log_setup_remove(setup);
+    if (err == ERR_OK) err = log_disk_list(setup->disk, &files, &count);
+    if (count > 0 && setup->saved_end == 0)
+        setup->saved_end =
+            log_place(files[count - 1].id, files[count - 1].bytes);
     if (err == ERR_OK) err = log_setup_open(setup, files, count, true);
     mem_free(files);
     return err;
@@ -449,8 +511,7 @@ follow_order(struct log_setup *setup)
     if (!is_kept) {
         node_end_ordered_log(setup->node, wall_time_ms(setup->node));
     } else if (log_setup_has_tier(setup) && setup->log != NULL) {
-        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
-                               wall_time_ms(setup->node));
+        begin_ordered_log(setup, false);
     }
 }
 

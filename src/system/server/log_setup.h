@@ -45,8 +45,11 @@ struct log_setup {
     struct log_disk *_Atomic kicked; /* whichever `log` is on */
     struct retired_log *retired;     /* owned */
     int64_t reported_save_ms;        /* when that save began */
-    bool is_implied;    /* appendonly is on only for save_needs_log() */
-    bool has_fresh_log; /* the last run kept one; see upgrade.h */
+    bool is_implied;      /* appendonly is on only for save_needs_log() */
+    bool has_fresh_log;   /* the last run kept one; see upgrade.h */
+    uint64_t last_run_ms; /* when it began; see upgrade.h */
+    /* The place behind the older data of a log that is being filled, or 0. */
+    uint64_t saved_end;
     bool loads_snapshot;
     bool has_last_snapshot; /* no log has kept later data */
     struct log_load *load;  /* NULL: nothing is being read */
@@ -102,7 +105,11 @@ WARN_UNUSED int log_setup_remove(struct log_setup *setup);
 void log_setup_discard(struct log_setup *setup);
 /* A snapshot is complete. It replaces a log that this run has closed. */
 void log_setup_note_snapshot(struct log_setup *setup);
-/* Delete the log's files, and open a new log. */
+/* Replace the log's files by links to the snapshot's. ERR_SYSTEM: errno. */
+WARN_UNUSED int log_setup_link_snapshot(struct log_setup *setup);
+/* Set has_last_snapshot, also for the next start. */
+void log_setup_note_last_snapshot(struct log_setup *setup);
+/* Open a new log. It replaces the files of any earlier one. */
 WARN_UNUSED int log_setup_open_new(struct log_setup *setup);
 /* A temporary log is also deleted. */
 void log_setup_close(struct log_setup *setup);

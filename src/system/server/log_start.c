@@ -235,13 +235,10 @@ open_snapshot_once(struct log_setup *setup, enum save_obstacle directory)
 static int
 open_snapshot(struct log_setup *setup, enum save_obstacle directory)
 {
-    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
     bool is_lasting = log_setup_is_wanted(setup);
-    int err = is_lasting ? log_setup_remove(setup)
+    int err = is_lasting ? log_setup_link_snapshot(setup)
                          : open_snapshot_once(setup, directory);
 
-    if (err == ERR_OK && is_lasting)
-        err = snapshot_dir_link(setup->dir_fd, name);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING,
                  "cannot start: cannot load the directory '" SNAPSHOT
@@ -250,7 +247,6 @@ open_snapshot(struct log_setup *setup, enum save_obstacle directory)
         /* The next start must not take a part of it for the log. */
         if (is_lasting) log_setup_discard(setup);
     }
-    mem_free(name);
     return err;
 }
 
@@ -335,6 +331,42 @@ begins_tier_log(struct log_setup *setup)
            !has_note(setup, LOG_DISK_KEPT) && log_setup_remove(setup) == ERR_OK;
 }
 
+/* A node saves its first peer before it begins its log. After a crash in
+ * between, the snapshot is still the latest saved data. The time rules out a
+ * later run of release 1.0, which leaves the marker in a ring. */
+static void
+resume_first_join(struct log_setup *setup, enum save_obstacle directory)
+{
+    if (directory != SAVE_UNHINDERED || !will_imply_log(setup, directory) ||
+        has_note(setup, LOG_DISK_KEPT) || setup->last_run_ms == 0 ||
+        snapshot_dir_single_ms(setup->dir_fd) < setup->last_run_ms)
+        return;
+    if (log_setup_link_snapshot(setup) != ERR_OK ||
+        log_disk_note(setup->disk, LOG_DISK_IMPLIED, true) != ERR_OK)
+        log_setup_discard(setup);
+}
+
+/* Either choice could lose keys, and only the operator knows which matter. */
+static bool
+has_two_histories(const struct log_setup *setup)
+{
+    char *name;
+
+    if (!log_setup_is_kept(setup) || setup->has_fresh_log ||
+        setup->loads_snapshot || save_was_in_ring(setup->node) ||
+        !has_note(setup, LOG_DISK_SUPERSEDED) ||
+        !snapshot_dir_find_autoload(setup->dir_fd))
+        return false;
+    name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: the directory '" SNAPSHOT "' has keys that were "
+             "saved after the commit log in '%s' was last used. Move '%s' away "
+             "to keep those keys, or '" SNAPSHOT "' to go back to the log",
+             name, name);
+    mem_free(name);
+    return true;
+}
+
 static void
 find_implied_log(struct log_setup *setup, enum save_obstacle directory)
 {
@@ -368,9 +400,11 @@ log_start_prepare(struct log_setup *setup)
     int err;
 
     setup->next_id = 1;
+    resume_first_join(setup, directory);
     find_implied_log(setup, directory);
     begin_order(setup);
     plan_snapshots(setup, directory);
+    if (has_two_histories(setup)) return ERR_STATE;
     err = begin_rdb(setup);
     if (err != ERR_OK) return err;
     tell_ignored(setup, directory);

@@ -378,6 +378,7 @@ begin_log(struct server *server)
     server->log.loops = server->loops;
     server->log.joins_copies = server->upgrade.is_pending;
     server->log.has_fresh_log = server->upgrade.has_fresh_log;
+    server->log.last_run_ms = server->upgrade.last_run_ms;
     return log_start_prepare(&server->log);
 }
 

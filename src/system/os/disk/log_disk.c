@@ -257,7 +257,8 @@ static const char *const notes[] = {[LOG_DISK_KEPT] = "kept",
                                     [LOG_DISK_UNSAFE] = "unsafe",
                                     [LOG_DISK_TIER] = "tier",
                                     [LOG_DISK_IMPLIED] = "implied",
-                                    [LOG_DISK_AUTOLOAD] = SNAPSHOT_AUTOLOAD};
+                                    [LOG_DISK_AUTOLOAD] = SNAPSHOT_AUTOLOAD,
+                                    [LOG_DISK_SUPERSEDED] = "superseded"};
 
 static bool
 is_note(const char *name)
@@ -302,6 +303,16 @@ log_disk_note(const struct log_disk *disk, enum log_disk_note note, bool is_set)
         return ERR_SYSTEM;
     }
     return fsync(disk->dir_fd) < 0 ? ERR_SYSTEM : ERR_OK;
+}
+
+int
+log_disk_note_in(int data_fd, const char *name, enum log_disk_note note)
+{
+    int fd = openat(data_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_set = fd >= 0 && make_note(fd, note) == 0 && fsync(fd) == 0;
+
+    if (fd >= 0) (void)close(fd);
+    return is_set ? ERR_OK : ERR_SYSTEM;
 }
 
 bool

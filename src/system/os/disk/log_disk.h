@@ -53,12 +53,15 @@ enum log_disk_note {
     LOG_DISK_IMPLIED,  /* it is KEPT without appendonly: see node/storage/save.h
                         */
     LOG_DISK_AUTOLOAD, /* in a snapshot of a log that is not KEPT */
+    LOG_DISK_SUPERSEDED, /* a run without this log has saved keys since */
 };
 bool log_disk_has_at(int dir_fd, enum log_disk_note note);
 bool log_disk_has(const struct log_disk *disk, enum log_disk_note note);
 /* ERR_SYSTEM: errno. */
 int log_disk_note(const struct log_disk *disk, enum log_disk_note note,
                   bool is_set);
+/* Set a note of the log in directory `name`, which is not open. */
+int log_disk_note_in(int data_fd, const char *name, enum log_disk_note note);
 /* It lies where snapshots are put: there can be none. */
 bool log_disk_is_snapshot(const struct log_disk *disk);
 /* For reading single values: log_reads.h. */

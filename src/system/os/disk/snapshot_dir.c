@@ -2,6 +2,8 @@
 
 #include "base/err.h"
 #include "system/os/disk/log_manifest.h"
+#include "system/os/disk/new_file.h"
+#include "system/os/disk/small_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -29,6 +31,34 @@ snapshot_dir_find_autoload(int data_fd)
         return true; /* the load fails, and nothing replaces the data */
     return faccessat(data_fd, SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK, 0) == 0 ||
            (errno != ENOENT && errno != ENOTDIR);
+}
+
+void
+snapshot_dir_note_single(int data_fd, uint64_t wall_ms)
+{
+    int fd =
+        openat(data_fd, SNAPSHOT "/" SNAPSHOT_AUTOLOAD, O_WRONLY | O_CLOEXEC);
+    char bytes[sizeof(wall_ms)];
+
+    if (fd < 0) return;
+    bytes_put_little(bytes, wall_ms, sizeof(bytes));
+    (void)!new_file_fill(fd, bytes_of(bytes, sizeof(bytes)));
+    (void)close(fd);
+}
+
+uint64_t
+snapshot_dir_single_ms(int data_fd)
+{
+    char why[SMALL_FILE_WHY];
+    struct buf file = {0};
+    uint64_t wall_ms = 0;
+
+    if (small_file_load(data_fd, SNAPSHOT "/" SNAPSHOT_AUTOLOAD,
+                        sizeof(wall_ms), &file, why) == ERR_OK &&
+        file.used == sizeof(wall_ms))
+        wall_ms = bytes_little(file.data, sizeof(wall_ms));
+    buf_deinit(&file);
+    return wall_ms;
 }
 
 void

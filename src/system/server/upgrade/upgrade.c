@@ -150,8 +150,8 @@ survey(struct upgrade *upgrade, const struct settings *settings,
             members_count(members) > 1 && !has_stopped_healthy(members);
     }
     /* An incarnation is the wall time at which a run began. */
-    upgrade->has_fresh_log =
-        was_log_kept_since(settings, members_life(members).began);
+    upgrade->last_run_ms = members_life(members).began;
+    upgrade->has_fresh_log = was_log_kept_since(settings, upgrade->last_run_ms);
     members_free(members);
 }
 

@@ -19,10 +19,11 @@
 #include "system/server/identity.h"
 
 struct upgrade {
-    int dir_fd;         /* borrowed */
-    bool is_pending;    /* kula.upgrade exists */
-    bool is_unhealthy;  /* a ring member without a record of a healthy stop */
-    bool has_fresh_log; /* the last run kept a commit log */
+    int dir_fd;           /* borrowed */
+    bool is_pending;      /* kula.upgrade exists */
+    bool is_unhealthy;    /* a ring member without a record of a healthy stop */
+    bool has_fresh_log;   /* the last run kept a commit log */
+    uint64_t last_run_ms; /* the wall time at which it began; 0: unknown */
     bool is_joined;
     uint64_t joined_at; /* the log's position then */
 };

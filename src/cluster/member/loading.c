@@ -25,6 +25,8 @@ members_heard_loading(struct members *members, const struct node_id *id,
         attempts->furthest = progress;
         attempts->advanced_ms = now_ms;
     }
+    if (node_life_compare(&attempts->life, life) != 0)
+        members->is_changed = true;
     attempts->life = *life;
     attempts->progress = progress;
     attempts->told_ms = now_ms;

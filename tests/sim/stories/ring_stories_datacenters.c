@@ -612,8 +612,12 @@ CASE(datacenters, a_loading_node_forwards_within_its_data_centre)
     sim = ring_with_logs(&ring, NODES, 1, &QUICK);
     (void)sim_run_for(sim, FAILOVER_MS);
     (void)on_keys(sim, 0, "SET", "v", OK);
-    for (uint32_t node = 2; node <= 3; node++) {
-        sim_exit(sim, node);
+    for (uint32_t node = 2; node <= 5; node++) {
+        if (node <= 3) {
+            sim_exit(sim, node);
+        } else {
+            sim_crash(sim, node, false);
+        }
         sim_start_slowly(sim, node, 20000);
         (void)sim_run_for(sim, FAILOVER_MS);
         for (uint32_t far = 1 - node % 2; far < NODES; far += 2)

@@ -13,30 +13,58 @@ __extension__ typedef unsigned __int128 uint128;
 
 /* ---- parsing ---- */
 
-/* Parse up to 15 digits with an optional point. The digits and the power of
- * ten are then exact doubles, so their quotient is correctly rounded. */
+/* Return digits / 10^decimals, correctly rounded. The integer quotient has 63
+ * or 64 bits, and its lowest bit stands for any remainder. So the conversion
+ * rounds once, and as it would round the exact value. */
+static double
+divide_exactly(uint64_t digits, int decimals)
+{
+    uint64_t divisor = 1, quotient;
+    uint128 dividend;
+    int shift;
+
+    for (int i = 0; i < decimals; i++)
+        divisor *= 5;
+    shift = 63 + __builtin_clzll(digits) - __builtin_clzll(divisor);
+    dividend = (uint128)digits << shift;
+    quotient = (uint64_t)(dividend / divisor);
+    quotient |= (uint128)quotient * divisor != dividend;
+    return ldexp((double)quotient, -shift - decimals);
+}
+
+/* Parse up to 19 significant digits with an optional point, which covers what
+ * clients print for a double. With few digits, they and the power of ten are
+ * exact doubles, so their quotient is correctly rounded. */
 static bool
 parse_short(struct bytes text, double *value)
 {
+    enum { DECIMALS_MAX = 27 }; /* 5^27 has 63 bits */
+    static const double tens[] = {1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6,  1e7,
+                                  1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15};
     bool is_negative = text.data[0] == '-', has_point = false;
-    uint64_t digits = 0, divisor = 1;
-    uint32_t count = 0;
-    size_t i;
+    uint64_t digits = 0;
+    uint32_t decimals = 0;
 
-    for (i = is_negative; i < text.size; i++) {
+    if (text.size > 2 * DECIMALS_MAX) return false;
+    for (size_t i = is_negative; i < text.size; i++) {
         uint32_t digit = (uint32_t)(unsigned char)text.data[i] - '0';
 
         if (text.data[i] == '.' && !has_point) {
             has_point = true;
             continue;
         }
-        if (digit > 9 || ++count > 15) return false;
+        if (digit > 9 || digits >= UINT64_C(1000000000000000000)) return false;
         digits = digits * 10 + digit;
-        if (has_point) divisor *= 10;
+        decimals += has_point;
     }
-    *value = (double)(int64_t)digits / (double)(int64_t)divisor;
+    if (decimals > DECIMALS_MAX) return false;
+    if (digits >> 53 == 0 && decimals < ARRAY_LEN(tens)) {
+        *value = (double)(int64_t)digits / tens[decimals];
+    } else {
+        *value = digits > 0 ? divide_exactly(digits, (int)decimals) : 0;
+    }
     if (is_negative) *value = -*value;
-    return count > 0;
+    return text.size > (size_t)is_negative + has_point;
 }
 
 static NOINLINE bool

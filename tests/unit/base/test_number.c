@@ -188,6 +188,35 @@ CASE(number, doubles_round_trip_with_the_fewest_digits)
     }
 }
 
+/* Odd numbers above 2^53, and their halves, lie midway between two doubles. */
+CASE(number, long_decimals_round_as_strtod_does)
+{
+    struct rng rng = {2};
+
+    for (int i = 0; i < 100000; i++) {
+        uint64_t digits = rng_next(&rng) >> rng_below(&rng, 16);
+        int decimals = (int)rng_below(&rng, 30), size;
+        char text[64];
+        double value;
+
+        if (i % 4 == 0) {
+            decimals = (int)rng_below(&rng, 4);
+            digits = rng_next(&rng) >> 11 | UINT64_C(1) << 53 | 1;
+            for (int k = 0; k < decimals; k++)
+                digits *= 5;
+        }
+        size = snprintf(text, sizeof(text), "%0*llu", decimals + 1,
+                        (unsigned long long)digits);
+        memmove(&text[size - decimals + 1], &text[size - decimals],
+                (size_t)decimals + 1);
+        text[size - decimals] = '.';
+        if (!number_parse_double(bytes_str(text), &value) ||
+            value != strtod(text, NULL)) {
+            cr_fatal("parsed %s wrongly", text);
+        }
+    }
+}
+
 CASE(number, score_ranges_accept_more_than_scores)
 {
     static const char *const loose[] = {"", " 1", "1e999", "1e-999"};

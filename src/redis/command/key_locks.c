@@ -339,22 +339,16 @@ key_locks_widen(const struct cmd_call *call)
     cmd_slots_lock(call);
 }
 
-/* Return the position of the first locked slot that is not below `slot`. */
+/* Return the position of the first locked slot that is not below `slot`. The
+ * search has no branch to mispredict, since SORT asks for thousands. */
 static uint32_t
 position_of(const struct cmd_env *env, uint32_t slot)
 {
-    uint32_t low = 0, high = env->slot_count;
+    uint32_t low = 0, count = env->slot_count;
 
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (env->slots[middle] < slot) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    for (; count > 1; count -= count / 2)
+        low += count / 2 * (env->slots[low + count / 2 - 1] < slot);
+    return low + (count == 1 && env->slots[low] < slot);
 }
 
 bool

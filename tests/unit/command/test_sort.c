@@ -39,6 +39,33 @@ CASE(sort, patterns_read_strings_and_hash_fields)
     play_end();
 }
 
+/* Lua compares each window with the same part of the whole result. The names
+ * have different lengths, so batches of keys end in different places. */
+CASE(sort, a_limit_gives_a_part_of_the_whole_order)
+{
+    struct talk *talk = talk_new(NULL);
+
+    ANSWERS(talk,
+            "EVAL \"for n = 1, 150 do local e = n * 37 % 101 .. ('x'):rep(n * "
+            "n % 500) "
+            "redis.call('RPUSH', 'l', e) "
+            "if n % 7 > 0 then redis.call('SET', 'w:' .. e, n % 13) end "
+            "redis.call('HSET', 'h:' .. e, 'f', e) end "
+            "local same = 0 "
+            "for _, a in ipairs{'ASC', 'ALPHA'} do for _, d in ipairs{'ASC', "
+            "'DESC'} do "
+            "local all = redis.call('SORT', 'l', 'BY', 'w:*', a, d) "
+            "for first = 0, 40, 5 do "
+            "local part = redis.call('SORT', 'l', 'BY', 'w:*', a, d, 'LIMIT', "
+            "first, "
+            "20, 'GET', 'h:*->f', 'GET', '#') "
+            "for i = 1, 20 do if part[2 * i] == all[first + i] and "
+            "part[2 * i - 1] == all[first + i] then same = same + 1 end end "
+            "end end end return same\" 0",
+            ":720\r\n");
+    talk_free(talk);
+}
+
 CASE(sort, patterns_work_in_a_transaction)
 {
     play_begin();

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "redis/command/data.h"
 #include "redis/command/data/elements.h"
+#include "redis/command/data/sort_keys.h"
 #include "redis/command/txn/nested.h"
 
 #include <math.h>
@@ -38,22 +39,16 @@ struct sort {
     enum value_type type;
     struct item *items;
     size_t count, capacity;
-    struct buf key;     /* a pattern with an element filled in */
+    struct sort_pattern by, *gets;
+    struct sort_keys keys;
     struct buf weights; /* copies of ALPHA weights */
     char digits[OBJECT_TEXT_ROOM];
     bool is_out_of_memory, has_bad_number;
     bool has_replied; /* a lookup failed and wrote its error */
+    bool has_claimed; /* all keys, and none can have left memory since */
 };
 
 /* ---- arguments ---- */
-
-/* Return the first "*" before any zero byte, or NULL. */
-static const char *
-find_star(struct bytes pattern)
-{
-    if (pattern.size == 0) return NULL;
-    return memchr(pattern.data, '*', strnlen(pattern.data, pattern.size));
-}
 
 /* Return how many values follow this option. */
 static uint32_t
@@ -68,7 +63,7 @@ static void
 read_named_option(const struct bytes *args, uint32_t at,
                   struct sort_options *options)
 {
-    bool has_star = find_star(args[at + 1]) != NULL;
+    bool has_star = sort_keys_parse(args[at + 1]).has_star;
 
     if (bytes_is_nocase(args[at], "store")) {
         options->store = at + 1;
@@ -140,7 +135,8 @@ sort_refuse_patterns(const struct cmd_call *call)
     uint32_t at;
 
     for (at = 2; at + 1 < call->arg_count; at += 1 + values_of(args[at])) {
-        if (bytes_is_nocase(args[at], "by") && find_star(args[at + 1]) != NULL)
+        if (bytes_is_nocase(args[at], "by") &&
+            sort_keys_parse(args[at + 1]).has_star)
             return "ERR BY option of SORT denied due to insufficient ACL "
                    "permissions.";
         if (bytes_is_nocase(args[at], "get"))
@@ -152,71 +148,63 @@ sort_refuse_patterns(const struct cmd_call *call)
 
 /* ---- patterns ---- */
 
-/* Fill in "prefix*suffix" or "prefix*suffix->field" and claim the key. Return
- * false if there is no key to read. A string has an empty *field. */
-static bool
-claim(struct sort *sort, struct bytes pattern, struct bytes element,
-      struct store_key *key, struct bytes *field)
+static struct bytes
+element_at(const void *items, size_t at)
 {
-    const char *star = find_star(pattern), *end, *arrow;
-    struct buf *name = &sort->key;
-    size_t rest;
-
-    if (star == NULL) return false;
-    end = pattern.data + pattern.size;
-    rest = (size_t)(end - star) - 1;
-    arrow = memmem(star + 1, strnlen(star + 1, rest), "->", 2);
-    *field = BYTES_LIT("");
-    if (arrow != NULL && arrow + 2 < end && arrow[2] != '\0') {
-        *field = bytes_of(arrow + 2, (size_t)(end - arrow) - 2);
-        rest = (size_t)(arrow - star) - 1;
-    }
-    name->used = 0;
-    if (buf_reserve(name, pattern.size + element.size) != ERR_OK) {
-        sort->is_out_of_memory = true;
-        return false;
-    }
-    buf_must_add(name, pattern.data, (size_t)(star - pattern.data));
-    buf_must_add(name, element.data, element.size);
-    buf_must_add(name, star + 1, rest);
-    *key =
-        store_key(sort->call->store, sort->call->client->db, buf_bytes(name));
-    return nested_claim(sort->call, key);
+    return ((const struct item *)items)[at].element;
 }
 
-/* Return the readable string or hash that the pattern names, or NULL. */
+/* Begin a pass in which each item is looked up with each pattern, in order. */
+static void
+begin_lookups(struct sort *sort, const struct sort_pattern *patterns,
+              uint32_t count)
+{
+    sort_keys_begin(&sort->keys, (struct sort_pass){.call = sort->call,
+                                                    .patterns = patterns,
+                                                    .pattern_count = count,
+                                                    .element_at = element_at,
+                                                    .items = sort->items,
+                                                    .item_count = sort->count});
+}
+
+/* Claim the pass's next key, which has this pattern. Return its readable string
+ * or hash, or NULL. */
 static const struct object *
-find_object(struct sort *sort, struct bytes pattern, struct bytes element,
-            struct store_key *key, struct bytes *field)
+next_object(struct sort *sort, const struct sort_pattern *pattern,
+            struct store_key *key)
 {
     struct cmd_call *call = sort->call;
     const struct object *object;
 
-    if (sort->has_replied || !claim(sort, pattern, element, key, field))
+    if (sort->has_replied || sort->is_out_of_memory || !pattern->has_star)
+        return NULL;
+    sort->is_out_of_memory = !sort_keys_next(&sort->keys, key);
+    if (sort->is_out_of_memory ||
+        !(sort->has_claimed || nested_claim(call, key)))
         return NULL;
     object = cmd_peek(call, key);
     if (object == NULL ||
-        object_type(object) != (field->size > 0 ? TYPE_HASH : TYPE_STRING)) {
+        object_type(object) !=
+            (pattern->field.size > 0 ? TYPE_HASH : TYPE_STRING))
         return NULL;
-    }
     sort->has_replied = !data_is_whole(call, object);
     return sort->has_replied ? NULL : object;
 }
 
 /* Return false if there is no value. It is valid until the next lookup. */
 static bool
-look_up(struct sort *sort, struct bytes pattern, struct bytes element,
-        struct bytes *value)
+look_up(struct sort *sort, const struct sort_pattern *pattern,
+        struct bytes element, struct bytes *value)
 {
     const struct collection *hash;
     const struct object *object;
+    struct bytes field = pattern->field;
     struct element found;
     struct store_key key;
-    struct bytes field;
 
     *value = element;
-    if (bytes_equal(pattern, BYTES_LIT("#"))) return true;
-    object = find_object(sort, pattern, element, &key, &field);
+    if (pattern->is_element) return true;
+    object = next_object(sort, pattern, &key);
     if (object == NULL) return false;
     if (field.size == 0) {
         *value = object_text(object, sort->digits);
@@ -270,10 +258,8 @@ weigh(struct sort *sort, struct item *item)
     const struct sort_options *options = &sort->options;
     struct bytes value = item->element;
 
-    if (options->by != 0 &&
-        !look_up(sort, sort->call->args[options->by], item->element, &value)) {
+    if (options->by != 0 && !look_up(sort, &sort->by, item->element, &value))
         return;
-    }
     if (!options->is_alpha) {
         sort->has_bad_number |= !parse_weight(value, &item->weight.number);
         return;
@@ -335,22 +321,77 @@ reverse(struct item *items, size_t count)
     }
 }
 
-static void
-order_items(struct sort *sort)
-{
-    const struct sort_options *options = &sort->options;
-    size_t i;
+struct item_heap {
+    struct item *items;
+    size_t count;
+    int (*compare)(const void *a, const void *b);
+    int sign; /* -1 for DESC */
+};
 
-    for (i = 0; i < sort->count && !has_failed(sort); i++) {
+static bool
+comes_later(const struct item_heap *heap, const struct item *one,
+            const struct item *two)
+{
+    int order = heap->compare(one, two);
+
+    return heap->sign > 0 ? order > 0 : order < 0;
+}
+
+/* Put the item at this position or below. The last of the result is on top. */
+static void
+sift_down(const struct item_heap *heap, size_t at, struct item item)
+{
+    struct item *items = heap->items;
+
+    for (size_t child; (child = 2 * at + 1) < heap->count; at = child) {
+        child += child + 1 < heap->count &&
+                 comes_later(heap, &items[child + 1], &items[child]);
+        if (!comes_later(heap, &items[child], &item)) break;
+        items[at] = items[child];
+    }
+    items[at] = item;
+}
+
+/* Replace the heap's items by those of all `count` that come first. */
+static void
+keep_first(const struct item_heap *heap, size_t count)
+{
+    for (size_t i = heap->count / 2; i-- > 0;)
+        sift_down(heap, i, heap->items[i]);
+    for (size_t i = heap->count; i < count; i++) {
+        if (comes_later(heap, &heap->items[0], &heap->items[i]))
+            sift_down(heap, 0, heap->items[i]);
+    }
+}
+
+/* Put the `wanted` first items in order, and perhaps no others. */
+static void
+order_items(struct sort *sort, size_t wanted)
+{
+    enum { HEAP_SHARE = 4 }; /* of the items; for more, qsort() is as fast */
+    const struct sort_options *options = &sort->options;
+    struct item_heap heap = {sort->items, sort->count,
+                             options->is_alpha ? compare_texts
+                                               : compare_numbers,
+                             options->is_descending ? -1 : 1};
+
+    if (options->by != 0) {
+        sort->by = sort_keys_parse(sort->call->args[options->by]);
+        begin_lookups(sort, &sort->by, 1);
+    }
+    for (size_t i = 0; i < sort->count && !has_failed(sort); i++) {
         weigh(sort, &sort->items[i]);
         /* Equal texts keep their order, also after the reversal below. */
         if (options->is_descending) sort->items[i].position = sort->count - i;
     }
-    if (sort->count == 0 || has_failed(sort)) return;
+    if (sort->count == 0 || wanted == 0 || has_failed(sort)) return;
     if (options->is_alpha && options->by != 0) point_at_copies(sort);
-    qsort(sort->items, sort->count, sizeof(*sort->items),
-          options->is_alpha ? compare_texts : compare_numbers);
-    if (options->is_descending) reverse(sort->items, sort->count);
+    if (wanted <= sort->count / HEAP_SHARE) {
+        heap.count = wanted;
+        keep_first(&heap, sort->count);
+    }
+    qsort(heap.items, heap.count, sizeof(*heap.items), heap.compare);
+    if (options->is_descending) reverse(heap.items, heap.count);
 }
 
 /* Leave only the result in sort->items. */
@@ -378,7 +419,7 @@ select_items(struct sort *sort, const struct collection *source)
         options->by = 0;
     }
     elements_walk_all(source, add_item, sort);
-    if (!options->keeps_order) order_items(sort);
+    if (!options->keeps_order) order_items(sort, (size_t)(first + count));
     sort->count = has_failed(sort) ? 0 : (size_t)count;
     if (sort->count > 0)
         memmove(sort->items, sort->items + first, count * sizeof(*sort->items));
@@ -386,17 +427,20 @@ select_items(struct sort *sort, const struct collection *source)
 
 /* ---- output ---- */
 
-/* Return the index of the next GET pattern at or after option *at, or 0. */
-static uint32_t
-next_get(const struct sort *sort, uint32_t *at)
+static bool
+parse_gets(struct sort *sort)
 {
-    while (*at != 0 && *at < sort->options.end) {
-        uint32_t option = *at;
+    const struct cmd_call *call = sort->call;
+    uint32_t count = 0;
 
-        *at += 1 + values_of(sort->call->args[option]);
-        if (cmd_arg_is(sort->call, option, "get")) return option + 1;
+    sort->gets = mem_try(sort->options.gets * sizeof(*sort->gets));
+    if (sort->gets == NULL) return false;
+    for (uint32_t at = sort->options.first_get; at < sort->options.end;
+         at += 1 + values_of(call->args[at])) {
+        if (cmd_arg_is(call, at, "get"))
+            sort->gets[count++] = sort_keys_parse(call->args[at + 1]);
     }
-    return 0;
+    return true;
 }
 
 /* Claim and load the values, so that the output cannot fail halfway. */
@@ -404,17 +448,17 @@ static void
 prepare_gets(struct sort *sort)
 {
     struct store_key key;
-    struct bytes field;
-    size_t i;
 
-    for (i = 0; i < sort->count; i++) {
-        uint32_t at = sort->options.first_get, pattern;
-
-        while ((pattern = next_get(sort, &at)) != 0) {
-            (void)find_object(sort, sort->call->args[pattern],
-                              sort->items[i].element, &key, &field);
-        }
+    if (sort->options.gets == 0 || has_failed(sort)) return;
+    sort->is_out_of_memory = !parse_gets(sort);
+    if (sort->is_out_of_memory) return;
+    begin_lookups(sort, sort->gets, sort->options.gets);
+    for (size_t i = 0; i < sort->count; i++) {
+        for (uint32_t k = 0; k < sort->options.gets; k++)
+            (void)next_object(sort, &sort->gets[k], &key);
     }
+    sort->has_claimed = store_external_count(sort->call->store) == 0;
+    begin_lookups(sort, sort->gets, sort->options.gets);
 }
 
 /* Append to the list, or without one to the reply. NULL is a missing value. */
@@ -450,14 +494,13 @@ output(struct sort *sort)
         reply_array(call->reply, (int64_t)total);
     }
     for (i = 0; i < sort->count && !call->reply->is_broken; i++) {
-        uint32_t at = sort->options.first_get, pattern;
         struct bytes element = sort->items[i].element;
 
-        if (at == 0) emit(sort, list, &element);
-        while ((pattern = next_get(sort, &at)) != 0) {
+        if (sort->options.gets == 0) emit(sort, list, &element);
+        for (uint32_t k = 0; k < sort->options.gets; k++) {
             emit(sort, list,
-                 look_up(sort, call->args[pattern], element, &value) ? &value
-                                                                     : NULL);
+                 look_up(sort, &sort->gets[k], element, &value) ? &value
+                                                                : NULL);
         }
     }
 }
@@ -498,7 +541,8 @@ run_sort(struct cmd_call *call)
     source = cmd_open_read(call, &call->key, sort.type);
     if (source == NULL) return;
     sort_collection(&sort, source);
-    buf_deinit(&sort.key);
+    sort_keys_deinit(&sort.keys);
+    mem_free(sort.gets);
     buf_deinit(&sort.weights);
     mem_free(sort.items);
     effects_repay(call);

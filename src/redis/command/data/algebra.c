@@ -3,7 +3,8 @@
  *
  * An intersection or difference walks one source and looks its members up in
  * the others. A union merges all sources through a temporary hash index. The
- * result borrows its names from the sources, and is then sent or stored.
+ * result borrows its names from the sources, and is then sent or stored. A
+ * union of sets that is stored needs no index: it merges in its destination.
  */
 #include "base/memory.h"
 #include "redis/command/data.h"
@@ -26,6 +27,12 @@ struct source {
     bool is_set; /* its scores count as 1 */
 };
 
+/* A cell of the index. The hash spares reading other members' names. */
+struct cell {
+    uint32_t hash;
+    uint32_t position; /* in the result, + 1; 0: free */
+};
+
 struct algebra {
     struct cmd_call *call;
     enum value_type type; /* of the result */
@@ -38,8 +45,9 @@ struct algebra {
     uint32_t source_count;
     const struct source *walked;
     struct member_list result; /* COUNT uses only its count */
-    size_t *index;             /* of a union: result position + 1, or 0 */
+    struct cell *index;        /* of a union */
     size_t index_size;         /* a power of two */
+    struct collection *destination;
 };
 
 /* ---- computing ---- */
@@ -119,39 +127,50 @@ visit_for_difference(void *context, const struct element *member)
                 weighted(algebra, algebra->sources, member));
 }
 
-/* Return the name's place in the index, or the free place for it. */
-static size_t *
+/* Return the name's cell in the index, or the free one for it. */
+static struct cell *
 find_in_index(const struct algebra *algebra, struct bytes name)
 {
     /* The store's hash is keyed, so clients cannot choose collisions. */
-    size_t at = (size_t)store_key(algebra->call->store, 0, name).hash;
+    uint32_t hash =
+        (uint32_t)store_key_in(algebra->call->store, 0, 0, name).hash;
 
-    for (;; at++) {
-        size_t *place = &algebra->index[at & (algebra->index_size - 1)];
+    for (size_t at = hash;; at++) {
+        struct cell *cell = &algebra->index[at & (algebra->index_size - 1)];
 
-        if (*place == 0 ||
-            bytes_equal(algebra->result.items[*place - 1].name, name)) {
-            return place;
+        if (cell->position == 0) {
+            cell->hash = hash;
+            return cell;
         }
+        if (cell->hash == hash &&
+            bytes_equal(algebra->result.items[cell->position - 1].name, name))
+            return cell;
     }
 }
 
 static bool
 grow_index(struct algebra *algebra)
 {
-    size_t size = (size_t)max_u64(64, 4 * algebra->index_size), i;
+    size_t size = (size_t)max_u64(64, 4 * algebra->index_size);
+    struct cell *index = NULL;
 
+    if (size / 2 <= UINT32_MAX &&
+        effects_borrow(algebra->call, size * sizeof(*index)))
+        index = mem_try(size * sizeof(*index));
+    algebra->result.has_failed = index == NULL;
+    if (index == NULL) return false;
+    memset(index, 0, size * sizeof(*index));
+    for (size_t i = 0; i < algebra->index_size; i++) {
+        size_t at = algebra->index[i].hash;
+
+        if (algebra->index[i].position == 0) continue;
+        while (index[at & (size - 1)].position != 0)
+            at++;
+        index[at & (size - 1)] = algebra->index[i];
+    }
     mem_free(algebra->index);
-    algebra->index = NULL;
-    if (effects_borrow(algebra->call,
-                       (size - algebra->index_size) * sizeof(*algebra->index)))
-        algebra->index = mem_try(size * sizeof(*algebra->index));
-    algebra->result.has_failed = algebra->index == NULL;
-    if (algebra->index == NULL) return false;
-    memset(algebra->index, 0, size * sizeof(*algebra->index));
+    algebra->index = index;
     algebra->index_size = size;
-    for (i = 0; i < algebra->result.count; i++)
-        *find_in_index(algebra, algebra->result.items[i].name) = i + 1;
     return true;
 }
 
@@ -160,19 +179,19 @@ visit_for_union(void *context, const struct element *member)
 {
     struct algebra *algebra = context;
     double score = zero_if_nan(weighted(algebra, algebra->walked, member));
-    size_t *place;
+    struct cell *cell;
 
     if (2 * algebra->result.count >= algebra->index_size &&
         !grow_index(algebra))
         return false;
-    place = find_in_index(algebra, member->name);
-    if (*place != 0) {
-        struct member *known = &algebra->result.items[*place - 1];
+    cell = find_in_index(algebra, member->name);
+    if (cell->position != 0) {
+        struct member *known = &algebra->result.items[cell->position - 1];
 
         known->score = combine(algebra->aggregate, known->score, score);
         return true;
     }
-    *place = algebra->result.count + 1;
+    cell->position = (uint32_t)algebra->result.count + 1;
     return emit(algebra, member->name, score);
 }
 
@@ -202,7 +221,7 @@ visit_unless_indexed(void *context, const struct element *member)
 {
     struct algebra *algebra = context;
 
-    return *find_in_index(algebra, member->name) != 0 ||
+    return find_in_index(algebra, member->name)->position != 0 ||
            emit(algebra, member->name,
                 weighted(algebra, algebra->sources, member));
 }
@@ -305,6 +324,34 @@ store_result(struct algebra *algebra)
             break;
     }
     reply_int(call->reply, (int64_t)algebra->result.count);
+}
+
+static bool
+visit_for_stored_union(void *context, const struct element *member)
+{
+    struct algebra *algebra = context;
+    struct element known;
+
+    if (algebra->walked != algebra->sources &&
+        collection_find(algebra->destination, member->name, &known))
+        return true;
+    algebra->result.has_failed =
+        !elements_store(algebra->call, algebra->destination, member->name, 0);
+    return !algebra->result.has_failed;
+}
+
+/* Large sets are all in the order of their members' hashes, so each source
+ * passes through the destination's leaves only once. */
+static void
+store_union(struct algebra *algebra)
+{
+    struct cmd_call *call = algebra->call;
+
+    algebra->destination = cmd_open_new(call, &call->key, TYPE_SET, false);
+    if (algebra->destination == NULL) return;
+    walk_sources(algebra, 0, algebra->source_count, visit_for_stored_union);
+    reply_int(call->reply, (int64_t)collection_count(algebra->destination));
+    effects_repay(call);
 }
 
 static void
@@ -437,7 +484,8 @@ combine_sets(struct cmd_call *call, enum operation operation,
     uint32_t first = output == STORE ? 2 : 1;
 
     if (open_sources(&algebra, first, call->arg_count - first))
-        finish(&algebra);
+        (operation == UNION && output == STORE ? store_union
+                                               : finish)(&algebra);
     mem_free(algebra.sources);
 }
 

@@ -50,6 +50,14 @@ void heap_fill_end(struct heap *heap);
 WARN_UNUSED void *heap_take(struct heap *heap, size_t size, uint32_t slot);
 /* `size` is the requested size, or any size that maps to the same cell. */
 void heap_give(struct heap *heap, void *cell, size_t size);
+
+/* A hint before heap_give(). It is harmless for any address. */
+static inline void
+heap_prefetch_slab(const void *cell)
+{
+    PREFETCH_WRITE((const char *)cell - (uintptr_t)cell % HEAP_SLAB_BYTES);
+}
+
 /* Return true if a cell taken for `had` bytes is also the right one for `size`
  * bytes, so that the object can be replaced in place. */
 bool heap_fits(const void *cell, size_t had, size_t size);

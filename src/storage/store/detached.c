@@ -106,6 +106,30 @@ free_entry(struct store *store, uint32_t slot, struct detached *detached,
     entry_release(store, slot, table, place, lookup_object_hash(store, object));
 }
 
+/* Freeing reads a key, and writes to its slab's header. Most tables are small,
+ * so their first buckets count too. */
+static void
+prefetch_ahead(const struct table *table, uint32_t at)
+{
+    enum { AHEAD = 2, BUCKETS_AHEAD = 6 };
+
+    for (uint32_t b = at > 0 ? at + BUCKETS_AHEAD : 0;
+         b <= at + BUCKETS_AHEAD && b < table->bucket_count; b++)
+        PREFETCH_WRITE(&table->buckets[b]);
+    for (uint32_t b = at > 0 ? at + AHEAD : 0;
+         b <= at + AHEAD && b < table->bucket_count; b++) {
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            const char *object =
+                (const char *)entry_object(table->buckets[b].entry[i]);
+
+            if (object == NULL) continue;
+            PREFETCH_WRITE(object);
+            PREFETCH(object + 63);
+            heap_prefetch_slab(object);
+        }
+    }
+}
+
 /* Return true once all of its tables are empty. */
 static bool
 advance_hand(struct store *store, uint32_t slot, struct detached *detached,
@@ -116,7 +140,7 @@ advance_hand(struct store *store, uint32_t slot, struct detached *detached,
 
     while ((table = slot_hand_table(&detached->tables, hand)) != NULL) {
         if (*budget == 0) return false;
-        table_prefetch_objects(table, hand->bucket);
+        prefetch_ahead(table, hand->bucket);
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[hand->bucket], i};
 

@@ -40,8 +40,11 @@ struct group {
 struct journal {
     struct store_observer observer; /* must be first */
     struct log *log;                /* borrowed */
-    struct group **groups;    /* owned; per slot, under its lock; NULL: none */
-    bool *is_muted;           /* owned; likewise */
+    struct group **groups; /* owned; per slot, under its lock; NULL: none */
+    bool *is_muted;        /* owned; likewise */
+    /* Open groups and muted slots. A follower has none, and saves a cache miss
+     * for each frame by not looking. */
+    _Atomic uint32_t exceptions;
     _Atomic uint64_t next_id; /* of PIECE frames */
     struct relog relog;
 };
@@ -183,10 +186,13 @@ uint64_t
 journal_append(struct store *store, const struct log_frame *frame)
 {
     struct journal *journal = journal_of(store);
-    struct group *group = journal->groups[frame->slot];
+    struct group *group = NULL;
 
-    if (UNLIKELY(journal->is_muted[frame->slot])) return 0;
-    if (LIKELY(group == NULL)) {
+    if (atomic_load_explicit(&journal->exceptions, memory_order_relaxed) > 0) {
+        if (UNLIKELY(journal->is_muted[frame->slot])) return 0;
+        group = journal->groups[frame->slot];
+    }
+    if (group == NULL) {
         order_before_logging(store);
         return log_append(journal->log, frame, &frame->slot, 1);
     }
@@ -208,6 +214,7 @@ journal_group_begin(struct store *store, const uint16_t *slots, uint32_t count)
 
     if (journal_of(store) == NULL || count == 0) return;
     group = mem_must_zero(sizeof(*group));
+    journal_of(store)->exceptions++;
     group->slots = slots;
     group->slot_count = count;
     for (i = 0; i < count; i++) {
@@ -228,6 +235,7 @@ detach_group(struct store *store, const uint16_t *slots, uint32_t count)
     if (group == NULL) return NULL; /* the log was opened in between */
     for (i = 0; i < count; i++)
         journal->groups[slots[i]] = NULL;
+    journal->exceptions--;
     return group;
 }
 
@@ -288,7 +296,11 @@ journal_group_discard(struct store *store, uint32_t member, size_t mark)
 void
 journal_mute(struct store *store, uint32_t slot, bool is_muted)
 {
-    if (journal_of(store) != NULL) journal_of(store)->is_muted[slot] = is_muted;
+    struct journal *journal = journal_of(store);
+
+    if (journal == NULL || journal->is_muted[slot] == is_muted) return;
+    journal->is_muted[slot] = is_muted;
+    journal->exceptions += is_muted ? 1 : UINT32_MAX;
 }
 
 /* ---- collections ---- */

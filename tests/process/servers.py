@@ -153,12 +153,11 @@ class Server:
             raise ProcessLookupError(f"the server exited:{self.tail()}")
         return int(found[1]) * 1024
 
-    def resident(self, named=""):
-        """Leave out the cached pages of the commit log, as maxmemory does.
-        Count only the mappings whose path contains `named`."""
+    def resident(self):
+        """Leave out the cached pages of the commit log, as maxmemory does."""
         text = Path(f"/proc/{self.pid}/smaps").read_text()
         return 1024 * sum(int(size) for mapping, size in MAPPING.findall(text)
-                          if named in mapping and str(self.dir) not in mapping)
+                          if str(self.dir) not in mapping)
 
     def descriptors(self):
         """Count open files, but not those that are open only for a moment."""

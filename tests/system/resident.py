@@ -1,5 +1,5 @@
-"""Check maxmemory as the kernel sees it. used_memory is megabytes lower, so a
-node could pass a comparison with that and still exceed its limit."""
+"""Check maxmemory as the kernel sees it. used_memory omits the allocator's
+free space, so a node could pass a comparison with that and exceed its limit."""
 
 import contextlib
 import threading
@@ -46,7 +46,8 @@ def await_maxmemory(node):
     info = node.info("memory")
     # A sanitizer's memory is not what the server asks for.
     if info["mem_allocator"] == "libc":
-        wait_for(lambda: node.info()["used_memory"] <= 1.1 * info["maxmemory"])
+        wait_for(lambda: node.info()["used_memory"] <=
+                 1.1 * info["maxmemory"] + info["used_memory_program"])
     else:
         wait_for(lambda: node.resident() <= 1.03 * info["maxmemory"],
                  "resident memory to fall to maxmemory")

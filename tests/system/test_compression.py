@@ -66,10 +66,9 @@ def read_all(node, count):
 
 
 def charged_bytes(node):
-    """The program's own pages count against maxmemory too."""
     info = node.info("default")
     assert not info["evicted_keys"]
-    return info["used_memory"] + node.resident(named="/")
+    return info["used_memory"]
 
 
 def fill(nodes):

@@ -58,6 +58,11 @@ def slot(node, key):
     return pairs(node.call("KULA.RING", "KEY", key))["slot"]
 
 
+def allocated(node):
+    info = node.info("memory")
+    return info["used_memory"] - info["used_memory_program"]
+
+
 def attempt(node, *command):
     """Return None, or the error. A refused upload may lose its connection."""
     try:
@@ -102,7 +107,7 @@ def test_owners_skip_a_spares_large_request(full_ring):
     assert max(map(peak, full_ring)) < LIMIT
     # The owners' reports of their memory are outdated now.
     spare.call("FLUSHALL", "SYNC")
-    wait_for(lambda: all(node.info()["used_memory"] < LIMIT / 4
+    wait_for(lambda: all(allocated(node) < LIMIT / 4
                          for node in full_ring))
     assert attempt(spare, "SET", "large", value) is None
 
@@ -152,7 +157,7 @@ def test_a_large_script_works_just_after_a_flush(full_ring):
     copies = 2 + node.info()["aof_enabled"]
     keys = [f"{{k}}{key}" for key in range(144 // copies)]
     node.call("FLUSHALL", "SYNC")
-    wait_for(lambda: all(each.info()["used_memory"] < LIMIT / 8
+    wait_for(lambda: all(allocated(each) < LIMIT / 8
                          for each in full_ring))
     assert attempt(node, "EVAL", script, len(keys), *keys, value) is None
     assert max(map(peak, full_ring)) < LIMIT

@@ -68,7 +68,6 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     client, keys = ring[0].client(), 30000
     for first in range(0, keys, 100):
         client.mset({f"{{{first}}}{i}": noise(2000) for i in range(100)})
-    # maxmemory limits resident memory, which is well above used_memory.
     limits = [node.resident() - node.info()["used_memory_dataset"] // 4
               for node in ring]
     for node, limit in zip(ring, limits):
@@ -80,6 +79,16 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
         wait_for(lambda: node.resident() <= limit * 1.01, "eviction")
     # About two thirds stay, because a node keeps some room below its limit.
     assert 0.55 * keys < client.dbsize() < keys
+
+
+def test_used_memory_counts_the_program_as_maxmemory_does(start_node):
+    node = start_node()
+    if node.info()["mem_allocator"] == "libc":
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    wait_for(lambda: node.info()["used_memory_program"] > 0)
+    info = node.info("memory")
+    assert (info["used_memory_rss"] - info["used_memory"]
+            < info["used_memory_program"])
 
 
 def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):

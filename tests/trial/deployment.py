@@ -139,9 +139,10 @@ class Deployment:
             self.files.name, db=db, **self.login)
 
     def used_memory(self):
-        """Return that of the fullest node."""
-        return max(node.pooled.info("memory")["used_memory"]
-                   for node in self.ring)
+        """Return that of the fullest node, as every release counts it."""
+        infos = [node.pooled.info("memory") for node in self.ring]
+        return max(info["used_memory"] - info.get("used_memory_program", 0)
+                   for info in infos)
 
     def age(self, enough=0):
         """Wait while idle values shrink, or until `enough` bytes are reached.

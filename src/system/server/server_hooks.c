@@ -156,6 +156,8 @@ server_hooks_tick(void *self)
     leave_out_log(server, &use);
     atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,
                           memory_order_relaxed);
+    atomic_store_explicit(&facts->program_bytes, server->program_bytes,
+                          memory_order_relaxed);
     if (use.rss_bytes > metric_get(&facts->rss_peak_bytes)) {
         atomic_store_explicit(&facts->rss_peak_bytes, use.rss_bytes,
                               memory_order_relaxed);

@@ -277,6 +277,8 @@ info_memory_used(struct info *info, const struct info_memory *memory)
                     100 * ratio(memory->used_bytes, memory->peak_bytes));
     put_int(info, "used_memory_overhead", (int64_t)memory->overhead_bytes);
     put_int(info, "used_memory_startup", (int64_t)memory->startup_bytes);
+    put_int(info, "used_memory_program",
+            (int64_t)metric_get(&info->shared->facts.program_bytes));
     put_int(info, "used_memory_dataset", (int64_t)memory->dataset_bytes);
     buf_must_printf(info->out, "used_memory_dataset_perc:%.2f%%\r\n",
                     100 * ratio(min_u64(memory->dataset_bytes, net), net));

@@ -12,12 +12,15 @@
 
 #include <stdio.h>
 
+/* Operators compare this with maxmemory, and derive new limits from it. So it
+ * includes the program's own pages, as the limit does. */
 static uint64_t
-live_bytes(const struct store_stats *stats)
+live_bytes(const struct cmd_shared *shared, const struct store_stats *stats)
 {
     uint64_t live = mem_live_bytes();
 
-    return live - min_u64(stats->spare_bytes, live);
+    return live - min_u64(stats->spare_bytes, live) +
+           metric_get(&shared->facts.program_bytes);
 }
 
 uint64_t
@@ -26,7 +29,7 @@ info_used_bytes(const struct cmd_shared *shared)
     struct store_stats stats;
 
     store_stats(shared->store, &stats);
-    return live_bytes(&stats);
+    return live_bytes(shared, &stats);
 }
 
 /* The allocator takes as long for them as the rest of INFO. As in Redis, they
@@ -51,7 +54,7 @@ info_memory(struct cmd_env *env, struct info_memory *memory)
     store_stats(shared->store, &stats);
     *memory = (struct info_memory){
         .limited_bytes = stats.used_bytes,
-        .used_bytes = live_bytes(&stats),
+        .used_bytes = live_bytes(shared, &stats),
         .peak_bytes = atomic_load_explicit(&shared->rates.peak_bytes,
                                            memory_order_relaxed),
         .startup_bytes = atomic_load_explicit(&shared->rates.startup_bytes,

@@ -260,7 +260,7 @@ int64_t store_expiry_clock(const struct store *store, int64_t wall_ms);
 bool store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
                 int64_t wall_ms);
 /* The same in parts: call store_step() from that thread until it returns false.
- * The next tick does any steps that are left. */
+ * The next tick does or drops any steps that are left. */
 bool store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
                       int64_t wall_ms);
 bool store_step(struct store *store);

@@ -7,6 +7,7 @@
 #include "node/reports/vitals.h"
 #include "node/services/autoscale/scaler.h"
 #include "node/storage/save.h"
+#include "storage/store/compression/flood.h"
 #include "system/os/disk/log_file.h"
 #include "system/os/net/tls.h"
 #include "system/os/process/clock.h"
@@ -117,6 +118,16 @@ tick_disk(struct server *server)
                              disk.f_frsize);
 }
 
+static void
+tick_flood(struct server *server)
+{
+    struct store *store = node_shared(server->node)->store;
+
+    flood_tick(store, flood_is_possible(store) &&
+                          saturation_measure(&server->saturation, server->loops,
+                                             server->worker_count));
+}
+
 void
 server_hooks_fail(struct server *server)
 {
@@ -133,6 +144,7 @@ server_hooks_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
+    tick_flood(server);
     limit_reader_tick(&server->limit_reader, clock_mono_ms());
     if (ring_watch_poll(&server->ring_watch, server->settings,
                         server->reload.directory, clock_mono_ms()))

@@ -16,6 +16,7 @@
 #include "system/server/reload.h"
 #include "system/server/ring_setup.h"
 #include "system/server/ring_watch.h"
+#include "system/server/saturation.h"
 #include "system/server/saver.h"
 #include "system/server/tls_setup.h"
 #include "system/server/upgrade/upgrade.h"
@@ -42,6 +43,7 @@ struct server {
     struct user_list users; /* of its files, as at the start */
     struct hook hook;
     struct usable_cores cores;
+    struct saturation saturation;
     struct http *http;
     struct reload reload;
     struct ring_watch ring_watch;

@@ -8,6 +8,7 @@
 #include "storage/persist/journal.h"
 #include "storage/persist/recovery.h"
 #include "storage/store/compression/compression.h"
+#include "storage/store/compression/flood.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/entry_copy.h"
 #include "storage/store/overwrite.h"
@@ -143,6 +144,74 @@ changing_kinds_fit_without_a_tick(void)
 
     CHECK(writes(store, 0, 6 * KIND_VALUES));
     CHECK(count_readable(store, 0, 6 * KIND_VALUES) == 6 * KIND_VALUES);
+    finish(store);
+}
+
+/* Write values that LZ4 halves, and the dictionary shrinks to a tenth. Return
+ * how many of them have only LZ4. */
+static uint32_t
+flood_ticks(struct store *store, uint32_t *next, uint32_t ticks,
+            bool is_saturated)
+{
+    enum { TICK_VALUES = 500 };
+    uint32_t cheap = 0;
+
+    for (uint32_t i = 0; i < ticks * TICK_VALUES; i++, ++*next) {
+        struct store_key key = numbered_key(store, next);
+        uint64_t text[2 * WORDS] = {0};
+
+        (void)text_of(*next % KIND_VALUES, text);
+        ASSERT(store_make_room(store, sizeof(text), WALL) == ERR_OK);
+        store_lock(store, key.slot);
+        ASSERT(store_put_plain(store, &key, bytes_of(text, sizeof(text)),
+                               WALL) == ERR_OK);
+        store_unlock(store, key.slot);
+        cheap += codec_is_used(stored(store, *next)) &&
+                 codec_dictionary(stored(store, *next)) == 0;
+        if ((i + 1) % TICK_VALUES > 0) continue;
+        flood_tick(store, is_saturated);
+        tick(store, 1);
+    }
+    return cheap;
+}
+
+static uint32_t
+count_lz4(struct store *store, uint32_t end)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < end; i++) {
+        const struct object *object = stored(store, i);
+
+        count += object != NULL && codec_is_used(object) &&
+                 codec_dictionary(object) == 0;
+    }
+    return count;
+}
+
+static void
+only_a_saturated_and_full_cache_uses_lz4(bool ends_with_refusal)
+{
+    struct store *store = learner(LIMIT / 2);
+    uint32_t next = 0;
+
+    store_limit(store, LIMIT / 2, POLICY_ALLKEYS_LRU);
+    (void)flood_ticks(store, &next, 10, false); /* it gets a dictionary */
+    CHECK(flood_ticks(store, &next, 5, true) == 0 && store->evicted == 0);
+    while (store->evicted == 0)
+        CHECK(flood_ticks(store, &next, 1, false) == 0);
+    CHECK(flood_ticks(store, &next, 3, false) == 0);
+    CHECK(flood_ticks(store, &next, 5, true) >= 1500);
+    CHECK(count_lz4(store, next) > 100);
+    if (ends_with_refusal) {
+        store_limit(store, LIMIT / 2, POLICY_NOEVICTION);
+        CHECK(!writes(store, RANDOM, LIMIT));
+    } else {
+        (void)flood_ticks(store, &next, 10, false);
+        CHECK(flood_ticks(store, &next, 1, false) == 0);
+        tick(store, 200);
+    }
+    CHECK(count_lz4(store, next) == 0);
     finish(store);
 }
 
@@ -432,6 +501,8 @@ main(void)
     PLAIN_CASE(&tally, random_values_are_only_probed());
     PLAIN_CASE(&tally, hashes_that_shrink_do_not_keep_random_strings_tried());
     PLAIN_CASE(&tally, lz4_is_tried_first_only_where_it_suffices());
+    PLAIN_CASE(&tally, only_a_saturated_and_full_cache_uses_lz4(false));
+    PLAIN_CASE(&tally, only_a_saturated_and_full_cache_uses_lz4(true));
     PLAIN_CASE(&tally, nothing_is_learned_without_permission());
     PLAIN_CASE(&tally, a_flush_replaces_what_was_learned_from_it());
     PLAIN_CASE(&tally, an_undo_copy_keeps_its_dictionary());

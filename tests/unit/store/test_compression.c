@@ -133,6 +133,44 @@ CASE(compression, all_is_compressed_before_the_first_eviction_or_refusal)
     }
 }
 
+/* Raise *most to what has been compressed since the last call. */
+static void
+note_saving(const struct store *store, uint64_t *last, uint64_t *most)
+{
+    uint64_t saved = compression_saved_bytes(store);
+
+    *most = max_u64(*most, saved - min_u64(saved, *last));
+    *last = saved;
+}
+
+CASE(compression, a_lower_limit_is_met_in_short_steps)
+{
+    for (uint32_t percent = 60; percent <= 100; percent += 40) {
+        struct store *store = limited(1, POLICY_ALLKEYS_LRU);
+        uint64_t last = 0, most = 0, limit;
+        uint32_t count = PAGES;
+
+        store_limit(store, 64 * PAGES_LIMIT, POLICY_ALLKEYS_LRU);
+        write_pages(store, 0, count, PAGE_NOISE);
+        tick(store, 1);
+        limit = (uint64_t)store_used_bytes(store) / 100 * percent;
+        store_limit(store, limit, POLICY_ALLKEYS_LRU);
+        for (uint32_t ticks = 0; ticks < 30; ticks++) {
+            for (uint32_t i = 0; i < 5; i++, count++) {
+                write_pages(store, count, count + 1, PAGE_NOISE);
+                note_saving(store, &last, &most);
+            }
+            (void)store_begin_tick(store, 0, 100, WALL);
+            do {
+                note_saving(store, &last, &most);
+            } while (store_step(store));
+        }
+        cr_expect(lt(u64, most, 120 * PAGE_BYTES));
+        cr_expect(store->evicted == 0 && !store_is_over_maxmemory(store));
+        finish(store);
+    }
+}
+
 CASE(compression, a_cache_that_evicts_anyway_keeps_hot_values_plain)
 {
     struct store *store = limited(1, POLICY_ALLKEYS_LFU);
@@ -304,8 +342,8 @@ CASE(compression, no_tick_compresses_for_a_whole_shortage)
     write_pages(store, 0, COUNT, NOISE);
     store_limit(store, (uint64_t)store_used_bytes(store) / 21 * 20,
                 POLICY_ALLKEYS_LRU);
-    tick(store, 1);
-    cr_expect(lt(u32, COUNT - count_plain(store, COUNT), COUNT / 10));
+    (void)store_begin_tick(store, 0, 100, WALL);
+    cr_expect(lt(u32, COUNT - count_plain(store, COUNT), COUNT / 100));
     tick(store, 20);
     cr_expect(store_count(store, 0) == COUNT &&
               !store_is_over_maxmemory(store));

@@ -11,6 +11,7 @@
 #include "storage/object/codec.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/encoder.h"
+#include "storage/store/compression/flood.h"
 #include "storage/store/compression/postponed.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/counts.h"
@@ -30,6 +31,7 @@ enum {
     STEP_POSTPONED = 32,
     VAIN_FAILURES = 256, /* in a row; then one value in VAIN_SHARE is tried */
     VAIN_SHARE = 16,
+    VAIN_BYTES = 256 * 1024, /* a hurried step is too short to judge by */
     LOCK_BUCKETS = 8,
     LOCK_BYTES = 256 * 1024,
     ENTRY_COST = 16, /* of looking at an entry or slot, in bytes compressed */
@@ -88,7 +90,9 @@ visit_entry(struct store *store, struct found *found,
     size_t size = object_value(object).size;
 
     pass->entries++;
-    if (codec_is_used(object) && encoder_is_outdated(store, object)) {
+    /* In a flood, writers must not renew what they have just stored. */
+    if (codec_is_used(object) && encoder_is_outdated(store, object) &&
+        !(pass->is_hurried && flood_is_on(store))) {
         pass->tries++;
         pass->tried_bytes += codec_value_bytes(object);
         compress(store, found, pass);
@@ -111,6 +115,13 @@ visit_entry(struct store *store, struct found *found,
     pass->tried_bytes += size;
 }
 
+static uint32_t
+shape_of(const struct table *table)
+{
+    return table != NULL ? (uint32_t)table->depth << 16 | table->bucket_count
+                         : 0;
+}
+
 /* Visit some buckets. Return false if a slow command has the slot. */
 static bool
 advance(struct store *store, struct compressor_pass *pass)
@@ -123,6 +134,11 @@ advance(struct store *store, struct compressor_pass *pass)
 
     if (!store_visit_slot(store, at)) return false;
     pass->entries++;
+    /* A resize can move entries that the hand has yet to visit behind it. */
+    if (compressor_is_due(store) && hand->table < slot_table_count(slot) &&
+        shape_of(slot_table(slot, hand->table)) !=
+            store->compression.hand_shape)
+        hand->bucket = 0;
     if (hand->table == 0 && hand->bucket == 0)
         plain_charge(store, at, INT64_MIN); /* it is counted again */
     for (uint32_t n = 0; (table = slot_hand_table(slot, hand)) != NULL &&
@@ -137,6 +153,7 @@ advance(struct store *store, struct compressor_pass *pass)
                 visit_entry(store, &found, pass);
         }
     }
+    store->compression.hand_shape = shape_of(table);
     if (table == NULL) {
         slot_hand_next(store, hand);
         if (store->compression.unswept_slots > 0)
@@ -195,14 +212,17 @@ compressor_step(struct store *store)
 uint64_t
 compressor_hurry(struct store *store, uint64_t budget)
 {
+    struct compression *compression = &store->compression;
     struct compressor_pass pass = {.is_hurried = true};
 
     while (compressor_is_due(store) &&
            pass.tried_bytes + pass.entries * ENTRY_COST < budget &&
            advance(store, &pass)) {
     }
-    store->compression.is_in_vain =
-        pass.saved_bytes == 0 && compressor_is_due(store);
+    compression->vain_bytes = pass.saved_bytes == 0 && compressor_is_due(store)
+                                  ? compression->vain_bytes + budget
+                                  : 0;
+    compression->is_in_vain = compression->vain_bytes >= VAIN_BYTES;
     return pass.saved_bytes;
 }
 
@@ -256,6 +276,7 @@ compressor_note_full(struct store *store, bool can_evict)
 {
     struct compression *compression = &store->compression;
 
+    if (!can_evict && flood_end(store)) plain_require_lap(store);
     if (compression->hot_share == HOT_SHARE_REVOKED) {
         if (can_evict && store->evicted != compression->evicted_at_revoking)
             compression->hot_share = HOT_SHARE_KEPT;

@@ -19,7 +19,7 @@ compressor_is_due(const struct store *store)
     return store->compression.unswept_slots > 0 && plain_is_compressing(store);
 }
 
-/* Return true if it is due, and its last step has saved something. */
+/* Return true if it is due, and its last steps have saved something. */
 static inline bool
 compressor_is_gaining(const struct store *store)
 {

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "storage/object/codec.h"
+#include "storage/store/compression/flood.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/rules.h"
 #include "storage/store/state.h"
@@ -53,6 +54,18 @@ try_dictionary(struct store *store, struct bytes value, size_t most,
     codec_set_interim(out->data, training_is_urgent(store));
 }
 
+/* Return true if LZ4 must do for now. Where it saves less than a third, the
+ * dictionary saves too much more. */
+static bool
+encode_in_flood(struct store *store, struct bytes value, struct encoded *out)
+{
+    if (value.size < CODEC_VALUE_MIN) return false;
+    flood_count(store, value.size);
+    if (!flood_is_on(store)) return false;
+    out->size = codec_encode(value, out->data, value.size - value.size / 3);
+    return out->size > 0;
+}
+
 void
 encoder_encode(struct store *store, const struct object *object,
                enum encoder_purpose purpose, struct encoded *out)
@@ -70,6 +83,9 @@ encoder_encode(struct store *store, const struct object *object,
                     ? out->small
                     : mem_try(capacity_for(value));
     if (out->data == NULL) return;
+    if (purpose == ENCODE_TO_STORE && is_wanted &&
+        encode_in_flood(store, value, out))
+        return;
     if (is_lz4_first) {
         try_lz4(store, value, out);
         if (is_wanted)

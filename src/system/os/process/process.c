@@ -76,6 +76,16 @@ process_use(struct process_use *use)
 }
 
 uint64_t
+process_thread_queued_us(void)
+{
+    char text[64];
+
+    if (!small_file_peek("/proc/thread-self/schedstat", text, sizeof(text)))
+        return 0;
+    return strtoull(text + strcspn(text, " "), NULL, 10) / 1000;
+}
+
+uint64_t
 process_memory_total(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);

@@ -22,6 +22,9 @@ WARN_UNUSED int process_init(void);
 
 /* Resident memory and CPU time so far. For one thread, after daemonizing. */
 void process_use(struct process_use *use);
+/* Return how long this thread has waited for a core so far, or 0 if the kernel
+ * does not say. */
+uint64_t process_thread_queued_us(void);
 /* The least of RAM, this control group's limit, RLIMIT_AS, RLIMIT_DATA and,
  * under strict overcommit, CommitLimit. */
 uint64_t process_memory_limit(void);

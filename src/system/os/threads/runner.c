@@ -13,9 +13,9 @@
 #include "system/os/threads/runner.h"
 
 #include "base/thread_cache.h"
-#include "system/os/disk/small_file.h"
 #include "system/os/loop/batch.h"
 #include "system/os/process/clock.h"
+#include "system/os/process/process.h"
 #include "system/os/threads/thread_plan.h"
 
 #include <sched.h>
@@ -109,11 +109,8 @@ static uint64_t
 take_queued_us(struct runner *runner)
 {
     uint64_t before_us = runner->queued_us;
-    char text[64];
 
-    if (small_file_peek("/proc/thread-self/schedstat", text, sizeof(text)))
-        runner->queued_us =
-            strtoull(text + strcspn(text, " "), NULL, 10) / 1000;
+    runner->queued_us = max_u64(before_us, process_thread_queued_us());
     return runner->queued_us - before_us;
 }
 

@@ -60,7 +60,8 @@ def test_a_peer_can_be_named_without_its_path():
 def test_the_stock_benchmark_runs_every_default_test():
     require("redis-server")
     output = bench("stock", "--runs", 1, "--requests", 500)
-    assert len(row(output, "Kula, three, at a follower")) == 8
+    for title in ("Kula, three, at a follower", 'Kula, three, save ""'):
+        assert len(row(output, title)) == 8
     for title in ("PING_INLINE", "LRANGE_600", "MSET", "ZPOPMIN -P 16",
                   "MSET -r 100000 -P 16", "RPOP -d 4096"):
         figures = row(output, title + " ")

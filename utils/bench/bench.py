@@ -194,8 +194,13 @@ class Memcached(Server):
             return link.recv(64).startswith(b"VERSION")
 
 
+def save_options(saves: bool) -> list[str]:
+    """With `saves`, a server keeps its default persistence."""
+    return [] if saves else ["--save", ""]
+
+
 def start(name, options=(), threads=1, cores=(0,), memory_mib=16384,
-          program=None):
+          program=None, saves=False):
     """Starts `kula`, `redis` or `memcached` with further options. `program`
     is a command line that replaces the binary of the first two."""
     port, folder = free_port(), tempfile.mkdtemp(prefix="kula-bench-")
@@ -211,7 +216,7 @@ def start(name, options=(), threads=1, cores=(0,), memory_mib=16384,
                               if name == "redis" else
                               find_binary("KULA_SERVER", "src/kula-server")]
         command = [*program, "--port", str(port), "--bind", "127.0.0.1",
-                   "--dir", folder, "--save", "",
+                   "--dir", folder, *save_options(saves),
                    "--io-threads", str(threads), *map(str, options)]
         return Server(name, command, port, folder, cores)
     except BaseException:
@@ -226,7 +231,7 @@ def free_pairs(count):
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
                cores=(0,), datacenters=1, program=None,
-               options_of=lambda number: ()):
+               options_of=lambda number: (), saves=False):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by.
     Node i is in data centre i % datacenters, and each has three copies.
@@ -245,7 +250,7 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
                    "--bind", *{"127.0.0.1", host},
                    "--bus-bind", "127.0.0.1", "--announce-address", host,
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",
-                   "--save", "",
+                   *save_options(saves),
                    "--ring-seeds", *seeds, "--replicas", *replicas,
                    "--datacenter", f"dc{len(nodes) % datacenters + 1}",
                    *(["--read-quorum", str(read)] if read else []),
@@ -290,15 +295,16 @@ def wait_for_ring(nodes: list[Server]) -> None:
         raise Failure("the ring did not come up: " + done.stdout)
 
 
-def start_replicated(stack, address_of=None, cores=(0,)):
+def start_replicated(stack, address_of=None, cores=(0,), saves=False):
     """A Redis and two replicas of it. address_of is as for start_ring."""
     servers = [stack.enter_context(
-        start("redis", ["--repl-diskless-sync-delay", 0], cores=cores))]
+        start("redis", ["--repl-diskless-sync-delay", 0], cores=cores,
+              saves=saves))]
     host = address_of(0, servers[0].port) if address_of else "127.0.0.1"
     primary = f"{host} {servers[0].port}"
     while len(servers) < 3:
         servers.append(stack.enter_context(
-            start("redis", ["--replicaof", primary], cores=cores)))
+            start("redis", ["--replicaof", primary], cores=cores, saves=saves)))
     wait_for_replicas(servers[0], 2)
     return servers
 

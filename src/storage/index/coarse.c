@@ -207,64 +207,88 @@ multiply_part(__m256i bits, const int8_t *values)
                                 _mm256_loadu_si256((const void *)values));
 }
 
-__attribute__((target("avx2"))) static int32_t
-multiply(const struct coarse_target *target, const uint8_t *levels,
-         const char *next)
+/* Return the products of 32 bytes of levels, in 16 sums. */
+__attribute__((target("avx2"))) static inline __m256i
+multiply_levels(const uint8_t *levels, const int8_t *values, size_t width)
 {
-    const size_t width = target->width;
-    __m256i sums = _mm256_setzero_si256();
-    __m128i half;
-    int32_t total;
+    __m256i bits = _mm256_loadu_si256((const void *)levels);
+    __m256i low = _mm256_add_epi16(
+        multiply_part(bits, values),
+        multiply_part(_mm256_srli_epi16(bits, 2), values + width));
+    __m256i high = _mm256_add_epi16(
+        multiply_part(_mm256_srli_epi16(bits, 4), values + 2 * width),
+        multiply_part(_mm256_srli_epi16(bits, 6), values + 3 * width));
 
-    for (size_t at = 0; at < width; at += SIMD_BYTES) {
-        const int8_t *values = target->values + at;
-        __m256i bits = _mm256_loadu_si256((const void *)(levels + at));
-        __m256i low = _mm256_add_epi16(
-            multiply_part(bits, values),
-            multiply_part(_mm256_srli_epi16(bits, 2), values + width));
-        __m256i high = _mm256_add_epi16(
-            multiply_part(_mm256_srli_epi16(bits, 4), values + 2 * width),
-            multiply_part(_mm256_srli_epi16(bits, 6), values + 3 * width));
-
-        PREFETCH(next + at);
-        sums = _mm256_add_epi32(sums,
-                                _mm256_madd_epi16(_mm256_add_epi16(low, high),
-                                                  _mm256_set1_epi16(1)));
-    }
-    half = _mm_add_epi32(_mm256_castsi256_si128(sums),
-                         _mm256_extracti128_si256(sums, 1));
-    half = _mm_hadd_epi32(half, half);
-    total = _mm_cvtsi128_si32(_mm_hadd_epi32(half, half));
-    _mm256_zeroupper(); /* gcc omits it below -O2 */
-    return total;
+    return _mm256_add_epi16(low, high);
 }
 
-double
-coarse_least_distance(const struct coarse_target *target,
-                      const struct coarse_code *code,
-                      const struct coarse_code *next)
+__attribute__((target("avx2"))) static void
+multiply(const struct coarse_target *target, struct coarse_row *rows,
+         uint32_t count)
 {
-    double product =
-        multiply(target, code->levels, (const char *)next) - target->middle;
-    double cosine = target->base + (double)code->base +
-                    (double)code->scale * target->step * product +
-                    target->length * (double)code->error +
-                    target->error * (double)code->length;
+    const size_t width = target->width;
+    const __m256i ones = _mm256_set1_epi16(1);
 
-    return quantized_distances(target->fine, code->norm,
-                               (struct distance_bounds){-1, cosine})
-        .low;
+    for (struct coarse_row *row = rows; row < rows + count; row++) {
+        const uint8_t *levels = row->code->levels;
+        const char *next = (const char *)row->next;
+        __m256i sums = _mm256_setzero_si256();
+        __m128i half;
+        size_t at = 0;
+
+        for (; at + SIMD_BYTES < width; at += (size_t)2 * SIMD_BYTES) {
+            __m256i both = _mm256_add_epi16(
+                multiply_levels(levels + at, target->values + at, width),
+                multiply_levels(levels + at + SIMD_BYTES,
+                                target->values + at + SIMD_BYTES, width));
+
+            PREFETCH(next + at);
+            sums = _mm256_add_epi32(sums, _mm256_madd_epi16(both, ones));
+        }
+        PREFETCH(next + at);
+        if (at < width)
+            sums = _mm256_add_epi32(
+                sums,
+                _mm256_madd_epi16(
+                    multiply_levels(levels + at, target->values + at, width),
+                    ones));
+        half = _mm_add_epi32(_mm256_castsi256_si128(sums),
+                             _mm256_extracti128_si256(sums, 1));
+        half = _mm_add_epi32(half, _mm_unpackhi_epi64(half, half));
+        row->product = _mm_cvtsi128_si32(half) + _mm_extract_epi32(half, 1);
+    }
+    _mm256_zeroupper(); /* gcc omits it below -O2 */
+}
+
+/* In one loop, each product would wait for the arithmetic of the last row. */
+void
+coarse_bound(const struct coarse_target *target, struct coarse_row *rows,
+             uint32_t count)
+{
+    multiply(target, rows, count);
+    for (struct coarse_row *row = rows; row < rows + count; row++) {
+        const struct coarse_code *code = row->code;
+        double product = row->product - target->middle;
+        double cosine = target->base + (double)code->base +
+                        (double)code->scale * target->step * product +
+                        target->length * (double)code->error +
+                        target->error * (double)code->length;
+
+        row->least = quantized_distances(target->fine, code->norm,
+                                         (struct distance_bounds){-1, cosine})
+                         .low;
+    }
 }
 
 #else
 
-double
-coarse_least_distance(const struct coarse_target *target,
-                      const struct coarse_code *code,
-                      const struct coarse_code *next)
+void
+coarse_bound(const struct coarse_target *target, struct coarse_row *rows,
+             uint32_t count)
 {
-    (void)target, (void)code, (void)next;
-    return -HUGE_VAL;
+    (void)target;
+    for (uint32_t i = 0; i < count; i++)
+        rows[i].least = -HUGE_VAL;
 }
 
 #endif

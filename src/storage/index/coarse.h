@@ -28,9 +28,13 @@ bool coarse_encode(struct coarse_centre *centre, const char *fine,
 struct coarse_target *coarse_target_new(const struct coarse_centre *centre,
                                         const struct quantized_target *fine);
 
-/* Return a lower bound of distance_exact(), and prefetch the code `next`. */
-double coarse_least_distance(const struct coarse_target *target,
-                             const struct coarse_code *code,
-                             const struct coarse_code *next);
+struct coarse_row {
+    const struct coarse_code *code, *next; /* the second is prefetched */
+    double least; /* the result: a lower bound of distance_exact() */
+    int32_t product;
+};
+
+void coarse_bound(const struct coarse_target *target, struct coarse_row *rows,
+                  uint32_t count);
 
 #endif

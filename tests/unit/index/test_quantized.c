@@ -155,11 +155,13 @@ CASE(coarse, its_bound_is_certain_and_rules_out_unrelated_vectors)
             exact = quantized_target_new(&field, (const char *)other);
             target = coarse_target_new(centre, exact);
             if (is_coded) {
-                double least = coarse_least_distance(target, code, code);
+                struct coarse_row bound = {.code = code, .next = code};
 
-                cr_assert(least <= distance_exact(&field, (const char *)row,
-                                                  (const char *)other));
-                ruled_out += least > 0.4;
+                coarse_bound(target, &bound, 1);
+                cr_assert(bound.least <= distance_exact(&field,
+                                                        (const char *)row,
+                                                        (const char *)other));
+                ruled_out += bound.least > 0.4;
             }
             mem_free(target);
             mem_free(exact);

@@ -330,13 +330,9 @@ static bool
 visit_for_stored_union(void *context, const struct element *member)
 {
     struct algebra *algebra = context;
-    struct element known;
 
-    if (algebra->walked != algebra->sources &&
-        collection_find(algebra->destination, member->name, &known))
-        return true;
     algebra->result.has_failed =
-        !elements_store(algebra->call, algebra->destination, member->name, 0);
+        !elements_store_once(algebra->call, algebra->destination, member->name);
     return !algebra->result.has_failed;
 }
 

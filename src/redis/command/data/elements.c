@@ -156,13 +156,14 @@ elements_gather(void *context, const struct element *element)
     return true;
 }
 
+enum { STORED_OVERHEAD = 8 };
+
 bool
 elements_store(const struct cmd_call *call, struct collection *result,
                struct bytes text, double score)
 {
-    enum { OVERHEAD = 8 };
     enum value_type type = collection_type(result);
-    size_t bytes = text.size + OVERHEAD;
+    size_t bytes = text.size + STORED_OVERHEAD;
 
     /* A sorted set has each member in its index too. */
     if (!effects_borrow_value(call, bytes) ||
@@ -174,6 +175,24 @@ elements_store(const struct cmd_call *call, struct collection *result,
         (void)elements_put_score(result, text, type == TYPE_SET ? 0 : score);
     }
     return !collection_has_failed(result);
+}
+
+/* A repeated member must not be charged. A short one is charged after it has
+ * been added, which saves a lookup. */
+bool
+elements_store_once(const struct cmd_call *call, struct collection *set,
+                    struct bytes name)
+{
+    enum { SHORT_BYTES = 4096 };
+    struct element known;
+
+    if (name.size > SHORT_BYTES)
+        return collection_find(set, name, &known) ||
+               elements_store(call, set, name, 0);
+    if (elements_put_score(set, name, 0) == PUT_ADDED &&
+        !effects_borrow_value(call, name.size + STORED_OVERHEAD))
+        set->has_failed = true;
+    return !collection_has_failed(set);
 }
 
 /* ---- shared handlers ---- */

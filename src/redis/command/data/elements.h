@@ -67,6 +67,9 @@ void *elements_grow(const struct cmd_call *call, void *items, size_t count,
  * caller must call effects_repay(). */
 bool elements_store(const struct cmd_call *call, struct collection *result,
                     struct bytes text, double score);
+/* The same for a set that may have the member already. */
+bool elements_store_once(const struct cmd_call *call, struct collection *set,
+                         struct bytes name);
 
 /* Handlers that the three types share: HLEN, HEXISTS, HDEL and their like. */
 void elements_run_count(struct cmd_call *call, enum value_type type);

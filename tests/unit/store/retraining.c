@@ -12,6 +12,7 @@
 #include "storage/store/compression/training.h"
 #include "storage/store/entry_copy.h"
 #include "storage/store/overwrite.h"
+#include "storage/store/replicate.h"
 #include "storage/store/state.h"
 #include "support/disk.h"
 #include "support/plain.h"
@@ -211,6 +212,31 @@ only_a_saturated_and_full_cache_uses_lz4(bool ends_with_refusal)
         CHECK(flood_ticks(store, &next, 1, false) == 0);
         tick(store, 200);
     }
+    CHECK(count_lz4(store, next) == 0);
+    finish(store);
+}
+
+static void
+an_owner_lends_only_spare_memory_to_a_flood(void)
+{
+    struct store *store = learner(LIMIT);
+    uint32_t next = 0, cheap = 0;
+    uint64_t evicted;
+
+    store_limit(store, LIMIT, POLICY_ALLKEYS_LRU);
+    compression_expect(store, LIMIT / 2);
+    (void)flood_ticks(store, &next, 4, false);
+    for (uint32_t i = 0; i < 3; i++) {
+        store_count_drops(store, 0, 10); /* a refill, beside few evictions */
+        CHECK(flood_ticks(store, &next, 1, true) == 0);
+    }
+    for (uint32_t i = 0; i < 15; i++) {
+        store_count_drops(store, 0, 500);
+        cheap += flood_ticks(store, &next, 1, false);
+    }
+    CHECK(cheap >= 1000 && flood_ticks(store, &next, 1, false) == 0);
+    for (evicted = store->evicted; store->evicted == evicted;)
+        CHECK(writes(store, RANDOM + next++, 1));
     CHECK(count_lz4(store, next) == 0);
     finish(store);
 }
@@ -503,6 +529,7 @@ main(void)
     PLAIN_CASE(&tally, lz4_is_tried_first_only_where_it_suffices());
     PLAIN_CASE(&tally, only_a_saturated_and_full_cache_uses_lz4(false));
     PLAIN_CASE(&tally, only_a_saturated_and_full_cache_uses_lz4(true));
+    PLAIN_CASE(&tally, an_owner_lends_only_spare_memory_to_a_flood());
     PLAIN_CASE(&tally, nothing_is_learned_without_permission());
     PLAIN_CASE(&tally, a_flush_replaces_what_was_learned_from_it());
     PLAIN_CASE(&tally, an_undo_copy_keeps_its_dictionary());

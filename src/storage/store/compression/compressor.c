@@ -90,9 +90,9 @@ visit_entry(struct store *store, struct found *found,
     size_t size = object_value(object).size;
 
     pass->entries++;
-    /* In a flood, writers must not renew what they have just stored. */
+    /* In a flood, most values are evicted before the hand's second visit. */
     if (codec_is_used(object) && encoder_is_outdated(store, object) &&
-        !(pass->is_hurried && flood_is_on(store))) {
+        (is_cold || !flood_is_on(store))) {
         pass->tries++;
         pass->tried_bytes += codec_value_bytes(object);
         compress(store, found, pass);
@@ -276,7 +276,7 @@ compressor_note_full(struct store *store, bool can_evict)
 {
     struct compression *compression = &store->compression;
 
-    if (!can_evict && flood_end(store)) plain_require_lap(store);
+    if (flood_note_full(store, can_evict)) plain_require_lap(store);
     if (compression->hot_share == HOT_SHARE_REVOKED) {
         if (can_evict && store->evicted != compression->evicted_at_revoking)
             compression->hot_share = HOT_SHARE_KEPT;

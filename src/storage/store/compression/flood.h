@@ -3,8 +3,11 @@
  *
  * zstd takes half of such a node's CPU, and most values are evicted before it
  * has paid. So new values get LZ4, and the hand renews those that survive. A
- * flood needs all of these in one tick: saturated workers, evictions, and
- * enough new values that their compression matters.
+ * flood needs all of these in one tick: saturated workers, enough new values
+ * that their compression matters, and about as many evictions.
+ *
+ * A key is evicted from all its owners. So once one of them is flooded, zstd
+ * gains the others nothing, and they use LZ4 as far as they have spare memory.
  */
 #ifndef STORAGE_STORE_COMPRESSION_FLOOD_H
 #define STORAGE_STORE_COMPRESSION_FLOOD_H
@@ -21,13 +24,15 @@ flood_is_on(const struct store *store)
 static inline void
 flood_count(struct store *store, size_t bytes)
 {
-    atomic_fetch_add_explicit(&store->compression.flood.bytes, bytes,
-                              memory_order_relaxed);
+    struct flood *flood = &store->compression.flood;
+
+    atomic_fetch_add_explicit(&flood->count, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&flood->bytes, bytes, memory_order_relaxed);
 }
 
-/* End any flood, because nothing can be evicted. Return true if there has been
- * one since the last call: its values can then shrink further. */
-bool flood_end(struct store *store);
+/* Return true if LZ4 values must be renewed before anything is evicted or
+ * refused. That ends the flood. */
+bool flood_note_full(struct store *store, bool can_evict);
 
 /* ---- Call these before each store_tick(), from the same thread. ---- */
 

@@ -12,6 +12,7 @@
 #include "system/os/net/tls.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/process.h"
+#include "system/os/process/program_pages.h"
 #include "system/server/server_state.h"
 #include "system/server/start_timer.h"
 
@@ -75,11 +76,18 @@ server_hooks_signal(void *self, int number)
 static void
 leave_out_log(struct server *server, struct process_use *use)
 {
+    enum { EVERY_MS = 5000 };
     const struct cmd_shared *shared = node_shared(server->node);
 
     if (atomic_load(&shared->log) == NULL &&
-        !atomic_load(&shared->loading.is_on))
+        !atomic_load(&shared->loading.is_on)) {
         server->program_bytes = use->file_bytes;
+    } else if (clock_mono_ms() >= server->program_due_ms) {
+        uint64_t bytes = program_pages_bytes();
+
+        server->program_due_ms = clock_mono_ms() + EVERY_MS;
+        if (bytes > 0) server->program_bytes = min_u64(bytes, use->file_bytes);
+    }
     if (use->file_bytes > server->program_bytes)
         use->rss_bytes -= use->file_bytes - server->program_bytes;
 }

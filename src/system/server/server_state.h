@@ -53,6 +53,7 @@ struct server {
     struct lock rewrite_lock;
     uint32_t worker_count;
     uint64_t program_bytes; /* resident pages of files without a log */
+    int64_t program_due_ms;
     int daemon_fd, signal_fd;
     bool has_pid_file;
     bool is_serving; /* the workers have been started */

@@ -4,6 +4,7 @@
 #include "cluster/replication/host/sets.h"
 #include "coord/one_set/scope.h"
 #include "coord/state.h"
+#include "redis/command/data/sort.h"
 #include "redis/command/scripting.h"
 #include "redis/command/txn/packed.h"
 
@@ -30,6 +31,8 @@ name_as_read(const struct cmd_call *call)
 
     if (spec->run == packed_run)
         return transaction_only_reads(call) ? "kula.exec_ro" : NULL;
+    if (spec->flags & CMD_CLAIMS)
+        return sort_only_reads(call) ? "sort_ro" : NULL;
     if (!(scripting_is_eval(spec) || scripting_is_evalsha(spec)) ||
         !call->env->shared->scripting->only_reads(call->env, spec,
                                                   call->args[1]))

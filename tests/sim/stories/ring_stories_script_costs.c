@@ -396,6 +396,28 @@ CASE(script_costs, what_only_reads_is_not_logged)
     end();
 }
 
+CASE(script_costs, a_sort_is_logged_only_if_it_stores)
+{
+    uint64_t before;
+
+    begin(3);
+    SAYS(sim, 0, "RPUSH l a b", ":2\r\n");
+    SAYS(sim, 0, "MSET w:a 2 w:b 1", "+OK\r\n");
+    before = entries();
+    for (uint32_t node = 0; node < nodes; node++) {
+        SAYS(sim, node, "SORT l BY w:*", "*2\r\n$1\r\nb\r\n$1\r\na\r\n");
+        cr_expect(reports(node, "cmdstat_sort:calls=1,"));
+    }
+    cr_expect(eq(u64, entries(), before));
+    for (uint32_t node = 0; node < nodes; node++) {
+        pipeline(node,
+                 "SET w:a 0\r\nSORT l BY w:* LIMIT 0 1\r\nSET w:a 2\r\n"
+                 "SORT l BY w:* LIMIT 0 1 STORE out\r\nLPOP out\r\n",
+                 "+OK\r\n*1\r\n$1\r\na\r\n+OK\r\n:1\r\n$1\r\nb\r\n");
+    }
+    end();
+}
+
 CASE(script_costs, a_large_reply_behind_a_write_is_complete)
 {
     begin(3);

@@ -548,6 +548,15 @@ run_sort(struct cmd_call *call)
     effects_repay(call);
 }
 
+bool
+sort_only_reads(const struct cmd_call *call)
+{
+    struct sort_options options;
+
+    return call->spec->run == run_sort &&
+           parse_options(call->args, call->arg_count, false, &options) == NULL;
+}
+
 /* clang-format off */
 const struct cmd_spec cmd_sort_table[] = {
     {.name = "sort", .group = "generic",

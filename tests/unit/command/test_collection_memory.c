@@ -74,6 +74,34 @@ CASE(collection_memory, a_command_without_memory_changes_nothing)
         fail_each_allocation(lines[i]);
 }
 
+static size_t largest_bytes;
+
+static bool
+note_size(size_t size)
+{
+    largest_bytes = max_u64(largest_bytes, size);
+    return false;
+}
+
+CASE(collection_memory, a_stored_union_needs_no_list_of_its_members)
+{
+    enum { MEMBERS = 4000 };
+    char line[64];
+
+    play_begin();
+    for (int i = 0; i < MEMBERS; i++) {
+        snprintf(line, sizeof(line), "SADD s%d m%d m%d", i % 2, i, i / 2);
+        (void)play_run(line, NULL);
+    }
+    play("SUNIONSTORE s2 s0 s1", ":4000"); /* the heap grows first */
+    play("DEL s2", ":1");
+    mem_set_fault(note_size);
+    play("SUNIONSTORE s0 s0 s1", ":4000");
+    mem_set_fault(NULL);
+    cr_expect(lt(sz, largest_bytes, MEMBERS * sizeof(size_t)));
+    play_end();
+}
+
 /* ---- the budget for temporary memory ---- */
 
 enum { MB = 1 << 20 };

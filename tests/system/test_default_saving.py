@@ -120,10 +120,32 @@ def test_a_crash_while_the_log_fills_keeps_the_snapshot(make_ring, has_peer):
         assert ring.start()[-1].call("DBSIZE") == 200
 
 
-def crash_while_the_log_fills(node):
+def fill_the_log_in_part(node):
     leave_free(node, 14 * MIB)
     node.call("CONFIG", "SET", "appendonly", "yes")
     wait_for(lambda: node.info()["aof_last_write_status"] == "err")
+
+
+def turn_the_log_off(node):
+    node.call("CONFIG", "SET", "appendonly", "no")
+
+
+def stop_without_saving(node):
+    with contextlib.suppress(redis.ConnectionError):
+        node.client().execute_command("SHUTDOWN", "NOSAVE")
+    node.wait()
+
+
+def turn_the_log_off_and_on(node):
+    turn_the_log_off(node)
+    node.call("CONFIG", "SET", "appendonly", "yes")
+    wait_for(lambda: node.info()["aof_last_write_status"] == "err")
+
+
+def crash_while_the_log_fills(node, last_step=None):
+    fill_the_log_in_part(node)
+    if last_step:
+        last_step(node)
     node.kill()
     (node.dir / "other").unlink()
     return node.start()
@@ -139,19 +161,41 @@ def letters(node):
     return {node.call("GETRANGE", key, 0, 0) for key in range(200)}
 
 
-@pytest.mark.ci
-def test_a_crash_while_the_log_fills_splits_no_command(make_node):
+@pytest.mark.parametrize("saved, last_step", [
+    pytest.param("a", None, marks=pytest.mark.ci),
+    pytest.param("a", stop_without_saving, marks=pytest.mark.ci),
+    pytest.param("a", turn_the_log_off, marks=full),
+    pytest.param("", None, marks=pytest.mark.ci),
+    pytest.param("", stop_without_saving, marks=full),
+    pytest.param("", turn_the_log_off_and_on, marks=full)])
+def test_a_crash_while_the_log_fills_splits_no_command(make_node, saved,
+                                                       last_step):
     node = make_node()
     with small_disks([node], 96):
-        set_large_keys(node.start(), b"a")
-        node.call("SAVE")
-        wait_for(lambda: not (node.dir / "snapshot.tmp").exists())
+        node.start()
+        if saved:
+            set_large_keys(node, saved.encode())
+            node.call("SAVE")
+            wait_for(lambda: not (node.dir / "snapshot.tmp").exists())
         set_large_keys(node, b"b")
-        assert letters(crash_while_the_log_fills(node)) == {"a"}
+        assert letters(crash_while_the_log_fills(node, last_step)) == {saved}
         set_large_keys(node, b"c")
         node.kill()
         assert letters(node.start()) == {"c"}
         assert "damaged" not in node.log()
+
+
+@full
+def test_a_member_that_crashes_while_its_log_fills_is_repaired(make_ring):
+    ring = make_ring(3, "--save", "")
+    with small_disks([ring[0]], 96):
+        set_large_keys(ring.start()[0], b"a")
+        wait_for(lambda: ring[0].call("WAIT", 2, 100) == 2)
+        ring[0].options += ["--appendonly", "yes"]
+        crash_while_the_log_fills(ring[0])
+        assert ring[0].ctl("status", "--wait").returncode == 0
+        ring[1].kill()
+        assert letters(ring[0]) == letters(ring[2]) == {"a"}
 
 
 @pytest.mark.parametrize("attempts", [
@@ -170,10 +214,8 @@ def test_a_log_that_is_turned_off_and_on_survives_a_crash(make_node, attempts):
             check=True)
         set_large_keys(node, b"b")
         for _ in range(attempts - 1):
-            leave_free(node, 14 * MIB)
-            node.call("CONFIG", "SET", "appendonly", "yes")
-            wait_for(lambda: node.info()["aof_last_write_status"] == "err")
-            node.call("CONFIG", "SET", "appendonly", "no")
+            fill_the_log_in_part(node)
+            turn_the_log_off(node)
             (node.dir / "other").unlink()
         assert letters(crash_while_the_log_fills(node)) == {"a"}
         assert "damaged" not in node.log()

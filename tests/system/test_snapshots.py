@@ -138,6 +138,27 @@ def test_an_abandoned_log_hides_no_later_snapshot(start_node, moved, kept):
     assert node.restart().call("KEYS", "*") == [kept]
 
 
+@pytest.mark.parametrize("restarts", [True, False])
+def test_a_log_hides_no_snapshot_taken_without_rules(start_node, restarts):
+    yes = ["--save", "", "--appendonly", "yes"]
+    node = start_node(*yes)
+    node.call("SET", "logged", 1)
+    if restarts:
+        node.options = ["--save", "", "--appendonly", "no"]
+        node.restart()
+    else:
+        node.call("CONFIG", "SET", "appendonly", "no")
+    node.call("SET", "saved", 1)
+    node.call("SAVE")
+    wait_for(lambda: "Snapshot saved" in node.log())
+    node.call("CONFIG", "SET", "appendfsync", "no")  # updates the markers
+    node.stop()
+    node.options = yes
+    assert node.start(wait=False).wait() == 1
+    (node.dir / "appendonlydir").rename(node.dir / "moved")
+    assert node.start().call("GET", "saved") == "1"
+
+
 @pytest.mark.ci
 def test_a_disk_tier_keeps_its_log_by_default(start_node):
     node = start_node("--disk-max-bytes", "64mb")

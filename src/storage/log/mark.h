@@ -15,12 +15,13 @@
 enum {
     LOG_MARK_BYTES = 25,
     /* Flags of the frame. */
-    LOG_MARK_MISSING = 1, /* a missed frame has not been made up for yet */
-    LOG_MARK_START = 2,   /* precedes all data of a process run */
-    LOG_MARK_STOP = 4,    /* follows all data of a process run */
-    LOG_MARK_COPIED = 8,  /* a frame that was written as OPEN is complete */
-    LOG_MARK_BEGIN = 16,  /* recovery keeps later frames only with ... */
-    LOG_MARK_COMMIT = 32, /* ... this mark */
+    LOG_MARK_MISSING = 1,   /* a missed frame has not been made up for yet */
+    LOG_MARK_START = 2,     /* precedes all data of a process run */
+    LOG_MARK_STOP = 4,      /* follows all data of a process run */
+    LOG_MARK_COPIED = 8,    /* a frame that was written as OPEN is complete */
+    LOG_MARK_BEGIN = 16,    /* recovery keeps later frames only with ... */
+    LOG_MARK_COMMIT = 32,   /* ... this mark */
+    LOG_MARK_UNFILLED = 64, /* with STOP: the log never got all the keys */
 };
 
 /* What a recovery may lack, in ascending order of severity. */

@@ -189,6 +189,7 @@ log_order_mark(struct log *log, uint8_t flags)
     struct log_frame frame;
 
     if (!log->order.is_on) return;
+    if ((flags & LOG_MARK_STOP) && is_filling(log)) flags |= LOG_MARK_UNFILLED;
     frame = present_mark(log, flags, payload);
     (void)log_put(log, &frame, frame_check(frame.payload), NULL, 0);
 }

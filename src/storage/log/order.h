@@ -15,9 +15,9 @@
  * needs an empty prefix. One that is ordered already stays as it is. */
 void log_keep_order(struct log *log, const struct log_prefix *prefix);
 
-/* The adopted segments have older data than the store, which is about to be
- * rewritten. Until then recovery keeps only those segments, since a mix of both
- * could have a part of a transaction. Call it before the first frame. */
+/* The adopted segments, if any, have older data than the store, which is about
+ * to be rewritten. Until then recovery keeps only those segments, since the new
+ * frames could have a part of a transaction. Call it before the first frame. */
 void log_begin_filling(struct log *log);
 /* Return true until the adopted segments have begun to be replaced. */
 bool log_is_filling(struct log *log);

@@ -115,7 +115,10 @@ scan_mark(struct log_prefix *prefix, const struct log_frame *frame,
 
     if (log_mark_read(frame->payload, &mark)) {
         if (frame->flags & LOG_MARK_START) scan_start(prefix, &mark, place);
-        if (frame->flags & LOG_MARK_STOP) prefix->stop = place;
+        if (frame->flags & LOG_MARK_STOP) {
+            prefix->stop = place;
+            prefix->is_unfilled = frame->flags & LOG_MARK_UNFILLED;
+        }
         prefix->last_boot = mark.boot;
         prefix->synced = max_u64(prefix->synced, min_u64(mark.synced, place));
         if (!is_missing && mark.base > prefix->last_base &&
@@ -231,8 +234,8 @@ log_prefix_scan_summary(struct log_prefix *prefix, uint64_t id,
 void
 log_prefix_note_synced(struct log_prefix *prefix, uint64_t bytes)
 {
-    if (prefix->stop != 0 && prefix->stop >> 32 == prefix->last_id &&
-        (uint32_t)prefix->stop < bytes)
+    if (prefix->stop != 0 && !prefix->is_unfilled &&
+        prefix->stop >> 32 == prefix->last_id && (uint32_t)prefix->stop < bytes)
         prefix->synced = max_u64(prefix->synced, prefix->stop);
 }
 

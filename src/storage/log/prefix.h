@@ -31,6 +31,7 @@ struct log_prefix {
     uint64_t step;      /* the place of the open step's BEGIN, or 0 */
     uint64_t last_id;   /* of the last segment, even if it is unused */
     bool is_ordered, is_missing;
+    bool is_unfilled; /* that STOP has LOG_MARK_UNFILLED */
 };
 
 void log_prefix_deinit(struct log_prefix *prefix);
@@ -42,7 +43,8 @@ void log_prefix_scan(struct log_prefix *prefix, uint64_t id,
 void log_prefix_scan_summary(struct log_prefix *prefix, uint64_t id,
                              struct bytes segment, struct bytes summary);
 /* The last segment that was scanned is known to have been synced up to `bytes`.
- * If its run stopped before that, a gap is damage, and cuts nothing off. */
+ * If its run stopped before that, a gap is damage, and cuts nothing off. A run
+ * that stopped while it filled the log is still cut off whole. */
 void log_prefix_note_synced(struct log_prefix *prefix, uint64_t bytes);
 void log_prefix_finish(struct log_prefix *prefix);
 

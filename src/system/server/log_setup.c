@@ -123,7 +123,8 @@ note_kept(const struct log_setup *setup)
             save_rules_apply(node_shared(setup->node)))
             return;
     }
-    if (log_disk_note(setup->disk, LOG_DISK_SUPERSEDED, false) == ERR_OK &&
+    if ((!log_setup_is_wanted(setup) ||
+         log_disk_note(setup->disk, LOG_DISK_SUPERSEDED, false) == ERR_OK) &&
         log_disk_note(setup->disk, LOG_DISK_IMPLIED, is_next_source(setup)) ==
             ERR_OK &&
         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
@@ -357,8 +358,7 @@ log_setup_note_last_snapshot(struct log_setup *setup)
         snapshot_dir_note_single(setup->dir_fd, clock_wall_us() / 1000);
 }
 
-/* This run has not loaded that log, perhaps by mistake, so it is not deleted.
- */
+/* This run goes without that log, perhaps by mistake, so it is not deleted. */
 static void
 supersede_log(const struct log_setup *setup)
 {
@@ -376,13 +376,11 @@ log_setup_note_snapshot(struct log_setup *setup)
     log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
     save_note_error(setup->node, 0);
     setup->has_last_snapshot = false;
-    if (save_rules_can_apply(node_shared(setup->node)))
-        log_setup_note_last_snapshot(setup);
-    if (log_setup_is_wanted(setup) ||
-        !save_rules_apply(node_shared(setup->node)))
-        return;
+    if (!save_rules_can_apply(node_shared(setup->node))) return;
+    log_setup_note_last_snapshot(setup);
+    if (log_setup_is_wanted(setup)) return;
     /* A start would prefer a log. */
-    log_setup_discard(setup);
+    if (save_rules_apply(node_shared(setup->node))) log_setup_discard(setup);
     supersede_log(setup);
 }
 
@@ -480,6 +478,17 @@ keep_saved_data(struct log_setup *setup)
     return ERR_OK;
 }
 
+/* Return the place behind the saved data, or 0 if the log needs no filling. */
+static uint64_t
+find_saved_end(const struct log_setup *setup, const struct log_disk_file *files,
+               uint32_t count)
+{
+    if (count > 0)
+        return log_place(files[count - 1].id, files[count - 1].bytes);
+    if (store_count_all(node_shared(setup->node)->store) == 0) return 0;
+    return log_place(setup->next_id, 0);
+}
+
 /* From now on a start loads the log, which lacks keys until its rewrite ends.
  * So it begins with what a start would have loaded, and a crash returns to
  * that. The rewrite lists the keys of each slot, which drops those deleted
@@ -492,9 +501,8 @@ log_setup_open_new(struct log_setup *setup)
     int err = keep_saved_data(setup);
 
     if (err == ERR_OK) err = log_disk_list(setup->disk, &files, &count);
-    if (count > 0 && setup->saved_end == 0)
-        setup->saved_end =
-            log_place(files[count - 1].id, files[count - 1].bytes);
+    if (err == ERR_OK && setup->saved_end == 0)
+        setup->saved_end = find_saved_end(setup, files, count);
     if (err == ERR_OK) err = log_setup_open(setup, files, count, true);
     mem_free(files);
     return err;

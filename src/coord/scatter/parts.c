@@ -18,15 +18,20 @@ parts_new(enum join join, uint8_t proto)
 }
 
 void
+parts_drop_last(struct parts *parts)
+{
+    struct part *part = &parts->part[--parts->count];
+
+    buf_deinit(&part->args);
+    buf_deinit(&part->reply);
+}
+
+void
 parts_free(struct parts *parts)
 {
-    uint32_t i;
-
     if (parts == NULL) return;
-    for (i = 0; i < parts->count; i++) {
-        buf_deinit(&parts->part[i].args);
-        buf_deinit(&parts->part[i].reply);
-    }
+    while (parts->count > 0)
+        parts_drop_last(parts);
     mem_free(parts->part);
     mem_free(parts->part_of);
     mem_free(parts->flush);

@@ -21,6 +21,9 @@
  *
  * A hash of 0 asks only for the proof of leadership, and its reply is '#'.
  *
+ * From level 13, a head of only the hash asks whether the index has that
+ * schema. The keys and query are empty, and the reply is '#' or SEARCH_STALE.
+ *
  *     KULA.SEARCH_CANCEL request
  *
  * names an earlier request on the same link, by its id in eight bytes.

@@ -1,6 +1,5 @@
 #include "coord/search/own_copy.h"
 
-#include "cluster/member/catalog.h"
 #include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/scope.h"
@@ -12,8 +11,6 @@
 enum {
     OVERDUE_MS = 25, /* then every owner is asked */
     PROOF_MS = 50,
-    /* A node that was cut off compares its catalog within a few ticks. */
-    DEFINITIONS_MS = 1000,
 };
 
 /* ---- with the sets' lock ---- */
@@ -96,8 +93,10 @@ begin_proof(struct coord *coord, struct local_set *local, bool may_lease,
         return;
     if (may_lease && copies > 1 && read_leases_use(local, copies, 1))
         copies = 1;
-    *proof = (struct copy_proof){.history = history_of(local),
-                                 .read = rset_begin_read(local->log, copies)};
+    *proof = (struct copy_proof){
+        .history = history_of(local),
+        .read = rset_begin_read(local->log, copies),
+        .primary = local->set->members[rset_info(local->log).primary]};
     CHECK_RULES(search_check_round(local, &proof->read));
 }
 
@@ -154,15 +153,6 @@ is_in_ring(const struct coord *coord)
     return !coord_is_alone(coord) && ring_view_map(coord->view) != NULL;
 }
 
-/* A primary notices if the client's node has missed a change of them. */
-static bool
-trusts_definitions(const struct coord *coord)
-{
-    return catalog_is_compared(coord->env->shared->catalog) &&
-           sets_status(coord->ordered.sets)->outage_ms <
-               coord_now(coord) - DEFINITIONS_MS;
-}
-
 /* Without rows, as after a restart, a scan reads every document. */
 static bool
 has_rows(const struct coord *coord, struct bytes encoding)
@@ -182,7 +172,7 @@ own_copy_begin(struct coord *coord, const struct cmd_call *call,
     bool may_lease;
 
     if (!is_in_ring(coord) || sets_status(coord->ordered.sets)->total != 1 ||
-        !trusts_definitions(coord) || !has_rows(coord, index_encoding))
+        !has_rows(coord, index_encoding))
         return;
     quorum = quorum_of_listing(coord, call, BYTES_LIT("*"));
     if (quorum.scope == SCOPE_LOCAL) return;

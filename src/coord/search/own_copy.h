@@ -22,6 +22,8 @@ struct copy_proof {
     struct copy_history history;
     struct rset_read read;
     bool is_complete;
+    bool is_schema_confirmed;
+    uint32_t primary; /* the number of the node that confirms it */
     int64_t asked_ms; /* 0 while the first round is queued */
 };
 

@@ -288,6 +288,27 @@ add_part(struct parts *parts, const struct op *op, const struct cmd_call *call,
     buf_deinit(&head);
 }
 
+static bool
+needs_confirmation(const struct search *search)
+{
+    return search_uses_own_copy(search) && !search->proof.is_schema_confirmed;
+}
+
+/* Definitions are not in the log, so a follower's proof does not cover them. It
+ * asks the primary while it scans. */
+static void
+add_confirmation(struct parts *parts, const struct search *search,
+                 struct bytes name)
+{
+    char hash[sizeof(search->schema_hash)];
+    const struct bytes args[] = {BYTES_LIT("kula.search"),
+                                 bytes_of(hash, sizeof(hash)), name,
+                                 BYTES_LIT(""), BYTES_LIT("")};
+
+    bytes_put_little(hash, search->schema_hash, sizeof(hash));
+    parts_add_command(parts, search->proof.primary, 0, args, ARRAY_LEN(args));
+}
+
 /* Documents come with the listing if few of them are in vain. They also do if
  * nearest neighbours have changed before they could be fetched. */
 static void
@@ -345,6 +366,8 @@ begin_round(struct coord *coord, struct op *op, const struct cmd_call *call,
         buf_deinit(&keys[i]);
     }
     mem_free(keys);
+    if (needs_confirmation(search))
+        add_confirmation(parts, search, call->args[1]);
     outcome = op_scatter(coord, op, parts);
     watch(coord, op);
     return outcome;
@@ -485,6 +508,10 @@ end_round(struct coord *coord, struct routing *routing, struct cmd_call *call)
     if (!is_whole(coord, op))
         return search_uses_own_copy(search) ? leave_own_copy(coord, op)
                                             : repeat_or_fail(coord, op);
+    if (needs_confirmation(search)) {
+        parts_drop_last(op->parts);
+        search->proof.is_schema_confirmed = true;
+    }
     op_extend_now(coord, op, 0);
     if (search->stage == SEARCH_PROBING) return search_catch_up(coord, op);
     if (search->stage == SEARCH_DELETING) {

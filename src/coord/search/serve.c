@@ -68,6 +68,17 @@ cancel(struct coord *coord, struct routing *routing, struct cmd_call *call)
     return execute_finish(coord, routing, call, start);
 }
 
+static struct outcome
+confirm_schema(const struct coord *coord, struct op *op,
+               const struct cmd_call *call)
+{
+    uint64_t hash = search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash;
+
+    return search_find_hash(coord, call->args[SEARCH_ARG_NAME]) == hash
+               ? answer(op, BYTES_LIT("#"))
+               : answer(op, SEARCH_STALE);
+}
+
 /* For a part of a search of this node's client, until that is cancelled. */
 static struct copy_proof *
 proof_of(const struct op *op)
@@ -133,6 +144,8 @@ search_serve(struct coord *coord, struct routing *routing,
     if (!op_keep_call(coord, routing, call))
         return op_error(coord, routing->op, "ERR out of memory");
     op = routing->op;
+    if (call->args[SEARCH_ARG_HEAD].size == sizeof(uint64_t))
+        return confirm_schema(coord, op, call);
     if (op->search == NULL &&
         !begin_share(coord, op, call->args[SEARCH_ARG_HEAD]))
         return op_error(coord, op, MALFORMED);

@@ -382,14 +382,16 @@ CASE(search, a_follower_does_not_wait_for_one_slow_owner)
     sim_free(sim);
 }
 
-CASE(search, a_follower_with_a_lease_asks_nobody)
+/* A round would need one of the other followers. */
+CASE(search, a_follower_with_a_lease_asks_only_the_primary)
 {
-    struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 28));
-    uint32_t node = (leader(sim, 3) + 1) % 3;
+    static const struct sim_ring leased = {.replicas = 5, .write_quorum = 3};
+    struct sim *sim = at_rest(ring_of(&leased, 5, 28));
+    uint32_t primary = leader(sim, 5), node = (primary + 1) % 5;
     uint64_t heard = 0;
 
     earn_lease(sim, node);
-    sim_partition(sim, 1U << node, 7 ^ 1U << node);
+    sim_partition(sim, 1U << node, 31 ^ 1U << node ^ 1U << primary);
     sim_send(sim, sim_connect(sim, node, 0, &heard, NULL, count_bytes),
              BYTES_LIT(COUNT "\r\n"));
     (void)sim_run_for(sim, 30);
@@ -442,6 +444,15 @@ CASE(search, a_follower_gives_up_its_scan_when_the_ring_divides)
     sim_free(sim);
 }
 
+#define REDEFINED "*1\r\n:10\r\n"
+
+static void
+redefine(struct sim *sim, uint32_t node)
+{
+    SAYS(sim, node, "FT.DROPINDEX i", OK);
+    SAYS(sim, node, "FT.CREATE i PREFIX 1 d:10 SCHEMA n NUMERIC", OK);
+}
+
 CASE(search, a_follower_that_was_cut_off_does_not_use_an_old_definition)
 {
     struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 31));
@@ -450,14 +461,45 @@ CASE(search, a_follower_that_was_cut_off_does_not_use_an_old_definition)
 
     sim_partition(sim, 1U << node, 7 ^ 1U << node);
     (void)sim_run_for(sim, 2000);
-    SAYS(sim, primary, "FT.DROPINDEX i", OK);
-    SAYS(sim, primary, "FT.CREATE i PREFIX 1 d:10 SCHEMA n NUMERIC", OK);
+    redefine(sim, primary);
     sim_heal(sim);
     for (int64_t end_ms = sim_now_ms(sim) + 10000;
          *reply == '-' && sim_now_ms(sim) < end_ms;)
         reply = sim_call(sim, node, COUNT);
-    cr_assert_str_eq(reply, "*1\r\n:10\r\n");
+    cr_assert_str_eq(reply, REDEFINED);
     sim_free(sim);
+}
+
+/* Its peers stop waiting for it, but it notices no outage. */
+CASE(search, a_follower_that_has_stalled_does_not_use_an_old_definition)
+{
+    struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 34));
+    uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+    int64_t until_ms = sim_now_ms(sim) + 800;
+
+    sim_pause(sim, node, until_ms);
+    (void)sim_run_for(sim, 700);
+    redefine(sim, primary);
+    cr_assert(sim_now_ms(sim) < until_ms);
+    SAYS(sim, node, COUNT, REDEFINED);
+    sim_free(sim);
+}
+
+/* It has a quorum all the time, and in the second pass a lease. */
+CASE(search, a_follower_that_misses_one_peer_does_not_use_an_old_definition)
+{
+    for (uint32_t has_lease = 0; has_lease < 2; has_lease++) {
+        struct sim *sim = at_rest(ring_of(&SLOPPY, 3, 35));
+        uint32_t primary = leader(sim, 3), node = (primary + 1) % 3;
+        uint32_t other = (primary + 2) % 3;
+
+        sim_partition(sim, 1U << node, 1U << other);
+        (void)sim_run_for(sim, 3000);
+        if (has_lease) earn_lease(sim, node);
+        redefine(sim, other);
+        SAYS(sim, node, COUNT, REDEFINED);
+        sim_free(sim);
+    }
 }
 
 /* Only the primary evicts, and the key is its oldest. */

@@ -7,8 +7,10 @@
 #include "coord/queue/client_order.h"
 #include "coord/queue/client_queue.h"
 #include "coord/queue/early_read.h"
+#include "coord/reads/proof.h"
 #include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
+#include "coord/series/series.h"
 #include "coord/waits.h"
 #include "redis/resp/quorum_error.h"
 
@@ -61,6 +63,12 @@ batch_op_open(const struct coord *coord, struct op *op, struct batch_end *end)
         op->order.span = (uint32_t)bytes_little(reply.data + reply.size,
                                                 sizeof(op->order.span));
     }
+    if (op->batch->proof_ms != 0) {
+        size_t size = PROOF_SET_BYTES + 8 * (size_t)op->batch->command_count;
+
+        reply.size -= min_u64(size, reply.size);
+        end->proofs = reply.size;
+    }
     end->has_results =
         cmd_batch_read_results(reply, op->batch->command_count, end->results);
 }
@@ -103,15 +111,32 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
                                  waits_reason_of(error));
 }
 
+/* See one_set/read.h for the proofs. */
 static void
-note_writes(const struct queue_item *item)
+end_part(struct coord *coord, const struct batch_end *end,
+         struct queue_item *item)
 {
-    struct client *client = item->queue->client;
+    struct series_part *part =
+        series_part(item->series, (uint32_t)item->serial);
+    const struct cmd_batch_result *result = &end->results[item->command];
+    const char *data = end->op->reply.data;
+    struct bytes reply = {0};
 
-    for (uint32_t i = 0;
-         client != NULL && !client->wrote.is_more_slots && i < item->key_count;
-         i++)
-        wait_track_note_slot(&client->wrote, item->keys[i].slot);
+    if (end->has_results) {
+        const char *proofs = data + end->proofs;
+        uint64_t set = bytes_little(proofs, 8);
+        uint64_t last = bytes_little(
+            proofs + PROOF_SET_BYTES + 8 * (size_t)item->command, 8);
+
+        proof_learn(coord, set, bytes_little(proofs + 8, 8));
+        part->fate = set == part->set && part->mark != 0 && last <= part->mark
+                         ? SERIES_OLD
+                         : SERIES_NEW;
+        part->spent = result->spent;
+        reply = bytes_of(data + result->at, result->bytes);
+    }
+    series_take(coord, item->series, part, reply);
+    queue_item_free(coord, item);
 }
 
 struct outcome
@@ -122,6 +147,10 @@ batch_op_take(struct coord *coord, const struct batch_end *end)
     struct queue_item *item;
     struct op_tally tally;
 
+    while (op->batch->proof_ms != 0 && (item = op->batch->first) != NULL) {
+        op->batch->first = item->next_member;
+        end_part(coord, end, item);
+    }
     op_stats_begin(coord, &tally);
     while (outcome.kind == OUTCOME_NONE && (item = op->batch->first) != NULL) {
         const struct cmd_batch_result *result = &end->results[item->command];
@@ -146,7 +175,7 @@ batch_op_take(struct coord *coord, const struct batch_end *end)
                    !client_order_accepts(item, &op->order, op->batch)) {
             client_queue_return(coord, item);
         } else {
-            if (item->is_write) note_writes(item);
+            if (item->is_write) wait_track_note_item(item);
             op_stats_count_item(&tally, item, reply, spent);
             client_queue_answer(coord, item, reply);
         }

@@ -14,6 +14,7 @@
 
 struct batch_end {
     struct op *op; /* of the batch */
+    size_t proofs; /* their place in the reply */
     bool has_results;
     struct cmd_batch_result results[CMD_BATCH_MAX];
 };

@@ -89,6 +89,9 @@ uint64_t coord_workers_to_wake(struct coord *coord);
 void coord_changed(struct coord *coord);
 /* Run timeouts and retries. Call it after all events of a turn. */
 void coord_turn(struct coord *coord);
+/* Return true if long runs of forwarded reads have lately been most of the
+ * work. */
+bool coord_mostly_forwards(const struct coord *coord);
 /* Return true if replies wait for the log. A turn is due when it has synced. */
 bool coord_waits_for_log(const struct coord *coord);
 /* Return the monotonic time at which a turn is due, or INT64_MAX. */
@@ -136,6 +139,10 @@ struct coord_stats {
     _Atomic uint64_t exec_spanning;
     _Atomic uint64_t cross_transactions, transaction_restarts;
     _Atomic uint64_t transactions_recovered;
+    /* Sent windows and their ordered commands; commands that have left windows
+     * for slower ways; pieces that this node has had denied. */
+    _Atomic uint64_t windows, window_commands, window_fallbacks, window_denials;
+    _Atomic uint64_t series_repeats;
     _Atomic uint64_t hedged_reads;
     _Atomic uint64_t sloppy_reads,
         sloppy_writes;          /* run here without a quorum */

@@ -46,6 +46,7 @@ writer_of(const struct op *op)
     const struct client *client = op != NULL ? first_asker(op)->client : NULL;
 
     if (op != NULL && op->batch != NULL) return op->batch->client;
+    if (op != NULL && op->window != NULL) return op->writer;
     return client != NULL ? client->id : 0;
 }
 

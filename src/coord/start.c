@@ -78,6 +78,14 @@ run_after_hold(struct coord *coord, struct routing *routing,
 }
 
 static struct outcome
+serve_flush(struct coord *coord, struct routing *routing, struct cmd_call *call)
+{
+    return call->spec->flags & CMD_WRITE
+               ? set_route_flush(coord, routing, call)
+               : flush_survey_serve(coord, routing, call);
+}
+
+static struct outcome
 start_keyless(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
@@ -123,10 +131,7 @@ start_keyless(struct coord *coord, struct routing *routing,
                    ? wait_synced_run(coord, routing, call)
                    : wait_replicas_run(coord, routing, call);
     case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, routing, call);
-    case CMD_ROUTE_PEER_FLUSH:
-        return call->spec->flags & CMD_WRITE
-                   ? set_route_flush(coord, routing, call)
-                   : flush_survey_serve(coord, routing, call);
+    case CMD_ROUTE_PEER_FLUSH: return serve_flush(coord, routing, call);
     case CMD_ROUTE_PEER_WAIT:
         return wait_synced_is_for(call->spec)
                    ? wait_synced_serve(coord, routing, call)
@@ -141,6 +146,7 @@ start_keyless(struct coord *coord, struct routing *routing,
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_BATCH:
+    case CMD_ROUTE_WINDOW:
     case CMD_ROUTE_WATCH:
     case CMD_ROUTE_EXEC:
     case CMD_ROUTE_STAGE:
@@ -161,6 +167,8 @@ start_command(struct coord *coord, struct routing *routing,
     ASSERT(routing->op == NULL || routing->op->step == STEP_RETRY);
     if (spec->route == CMD_ROUTE_BATCH)
         return set_route_batch(coord, routing, call);
+    if (UNLIKELY(spec->route == CMD_ROUTE_WINDOW))
+        return set_route_window(coord, routing, call);
     if (routing->op != NULL && abandoned_may_be_op(coord, routing->op) &&
         !op_has(routing->op, OP_HAS_RUN) &&
         abandoned_may_cancel(coord, call, routing->op))

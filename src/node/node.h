@@ -96,6 +96,8 @@ int64_t worker_deadline_ms(const struct worker *worker);
 /* Commands parsed, and sessions with whole commands left to run: the loop
  * gives these another turn before it waits. */
 bool worker_has_backlog(const struct worker *worker);
+/* Return true while most of its clients' commands are reads at other nodes. */
+bool worker_mostly_forwards(const struct worker *worker);
 /* The first of the sessions with backlog, NULL if none. */
 struct session *worker_next_backlog(struct worker *worker);
 

@@ -182,7 +182,7 @@ write_changes_begin(struct execution *exec, const struct cmd_call *call,
     context->mode = has_rivals ? CHANGE_MARKED : CHANGE_FENCED;
     if (is_provisional) context->mode = CHANGE_UNFENCED;
     context->is_provisional = is_provisional;
-    context->is_numbered = exec->standins.needed > 0;
+    context->is_numbered = exec->standins.needed > 0 || exec->is_after_holds;
     context->protects_sequences =
         is_provisional && atomic_load(&view->is_conditional_safe);
     call->env->marks_absent_deletes =

@@ -8,6 +8,7 @@
 #include "cluster/replication/repair/changes.h"
 #include "cluster/topology/key_rules/move_format.h"
 #include "coord/state.h"
+#include "coord/windows/piece.h"
 #include "redis/command/attempt.h"
 #include "storage/store/collections/field_expiry.h"
 #include "storage/store/merge/receipts.h"
@@ -42,7 +43,8 @@ set_move_holds(const struct coord *coord, const struct op *op,
 {
     return cmd_keys_are_moving(coord->env->shared) &&
            call->spec->key_shape != CMD_KEYS_NONE && call->lease_owner == 0 &&
-           !op_is_batch(op) && !attempt_is_grouped(call) && cmd_is_held(call);
+           !op_is_batch(op) && !op_is_window(op) && !attempt_is_grouped(call) &&
+           cmd_is_held(call);
 }
 
 /* ---- At a source ---- */
@@ -213,7 +215,12 @@ has_locked_a_held_key(const struct move *move)
 
     for (const struct ledger_record *record = NULL;
          (record = ledger_next(ledger, record));) {
-        if (!branch_read_head(record->note.head, &head)) continue;
+        if (record->note.kind == LEDGER_PIECE &&
+            piece_has_moving_key(move->store, ledger, record))
+            return true;
+        if (record->note.kind != LEDGER_PREPARE ||
+            !branch_read_head(record->note.head, &head))
+            continue;
         while (branch_read_key(&head.keys, &key)) {
             struct store_key locked = store_key(move->store, key.db, key.name);
 

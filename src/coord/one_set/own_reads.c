@@ -56,7 +56,8 @@ own_reads_note_answer(struct coord *coord, const struct op *op, uint32_t node,
 static bool
 is_exempt(const struct op *op)
 {
-    return op_has(op, OP_HAS_RUN) || op_is_branch(op) || op_is_batch(op);
+    return op_has(op, OP_HAS_RUN) || op_is_branch(op) || op_is_batch(op) ||
+           op_is_window(op);
 }
 
 /* Another node checks its own reads, and its writes before it numbers them. But

@@ -4,6 +4,7 @@
 #include "coord/one_set/flush_step.h"
 #include "coord/op.h"
 #include "coord/waits.h"
+#include "coord/windows/passage.h"
 #include "storage/store/reclaim.h"
 
 enum { YOUNG_MS = 20 };
@@ -34,7 +35,7 @@ parallel_begin(struct execution *exec)
 }
 
 bool
-parallel_check_ledger(const struct execution *exec, const struct cmd_call *call)
+parallel_check_ledger(struct execution *exec, const struct cmd_call *call)
 {
     struct sets *sets = exec->sets;
     bool must_look = lock_order.sets != SETS_HOLD_EXECUTING;
@@ -43,10 +44,14 @@ parallel_check_ledger(const struct execution *exec, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (uint32_t i = 0; i < count && !must_look; i++)
-        must_look = sets->ledgers.locks[keys[i].slot] != 0;
+        must_look = sets->ledgers.locks[keys[i].slot] != 0 ||
+                    ledger_may_hold(&sets->ledgers, keys[i].hash,
+                                    call->spec->flags & CMD_WRITE);
     if (!must_look) return true;
     was_taken = execution_lock(sets);
-    is_unlocked = set_locks_allow(exec->local, call);
+    is_unlocked =
+        set_locks_holder(exec->local, call) == NULL &&
+        (call->lease_owner == LEASE_OVERRIDE || passage_allows(exec, call));
     execution_unlock(sets, was_taken);
     return is_unlocked;
 }
@@ -69,17 +74,19 @@ parallel_has_all_keys(const struct execution *exec)
     const struct coord *coord = exec->coord;
 
     return exec->local->set->slot_count == coord->view->slot_count &&
-           exec->sets->ledgers.prepares == 0 &&
+           ledger_locks_nothing(&exec->sets->ledgers) &&
            !lacks_writes_of_outage(exec->sets) &&
            !cmd_keys_are_moving(coord->env->shared);
 }
 
+/* A script that passes a hold takes effect in the past, when others may still
+ * have read this key. */
 bool
-parallel_has_key(const struct execution *exec, const struct cmd_call *one)
+parallel_has_key(struct execution *exec, const struct cmd_call *one)
 {
     return sets_has_slot(exec->local, one->keys->slot) &&
            !own_writes_are_in(exec->sets, one->keys->slot) &&
-           parallel_is_unlocked(exec, one);
+           parallel_is_unlocked(exec, one) && !exec->has_passed;
 }
 
 bool

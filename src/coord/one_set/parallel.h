@@ -19,14 +19,14 @@ void parallel_begin(struct execution *exec);
 
 /* These run in the execution. */
 
-bool parallel_check_ledger(const struct execution *exec,
-                           const struct cmd_call *call);
+bool parallel_check_ledger(struct execution *exec, const struct cmd_call *call);
 
-/* As set_locks_allow(). At a primary, it holds while the slots are locked. */
+/* As set_locks_allow(), but the op may pass holds. At a primary, the result
+ * stays true while the slots are locked. */
 static inline bool
-parallel_is_unlocked(const struct execution *exec, const struct cmd_call *call)
+parallel_is_unlocked(struct execution *exec, const struct cmd_call *call)
 {
-    return LIKELY(exec->sets->ledgers.prepares == 0) ||
+    return ledger_locks_nothing(&exec->sets->ledgers) ||
            parallel_check_ledger(exec, call);
 }
 
@@ -34,7 +34,7 @@ parallel_is_unlocked(const struct execution *exec, const struct cmd_call *call)
 bool parallel_has_all_keys(const struct execution *exec);
 /* The same for a script's undeclared key, which is the call's only one. If it
  * awaits provisional writes, only a cross-node transaction can wait. */
-bool parallel_has_key(const struct execution *exec, const struct cmd_call *one);
+bool parallel_has_key(struct execution *exec, const struct cmd_call *one);
 
 /* Return true if a slow command may have one of the slots. None is locked. */
 bool parallel_must_wait(struct execution *exec, const struct cmd_call *call);

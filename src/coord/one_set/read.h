@@ -4,6 +4,11 @@
  * The copy asks enough members for their positions, waits until it has reached
  * the highest, and then looks the keys up. The reply waits until what it shows
  * has committed.
+ *
+ * The results of a batch are followed by its u32 read_order.span. With
+ * CMD_BATCH_PROVES, its proofs (reads/proof.h) come before that:
+ *
+ *     u64 set | u64 commit | for each command: u64 last entry of its slots
  */
 #ifndef COORD_ONE_SET_READ_H
 #define COORD_ONE_SET_READ_H

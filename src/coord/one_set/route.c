@@ -22,6 +22,7 @@
 #include "coord/quorum.h"
 #include "coord/scatter/parts.h"
 #include "coord/waits.h"
+#include "coord/windows/format.h"
 #include "redis/command/attempt.h"
 
 enum { HOPS_MAX = 2 };
@@ -210,7 +211,9 @@ static bool
 needs_several_standins(const struct coord *coord, const struct op *op)
 {
     if (op->touched_count > PARTS_MAX ||
-        settings_int(coord->env->shared->settings, SETTING_MULTI_KEY_ISOLATION))
+        (coord->env->limits.has_set_isolation &&
+         settings_int(coord->env->shared->settings,
+                      SETTING_MULTI_KEY_ISOLATION)))
         return false;
     for (uint32_t i = 1; i < op->touched_count; i++) {
         if (op->touched[i].slot != op->touched->slot) return true;
@@ -434,4 +437,32 @@ set_route_phase(struct coord *coord, struct routing *routing,
     return has_ended
                ? execute_refuse_branch(coord, routing, call, BRANCH_UNKNOWN)
                : set_route_run(coord, routing, call, head.set);
+}
+
+/* An old set takes no new hold or order. One that has ended has no order, so it
+ * denies every piece. It may still have a piece's replies. */
+struct outcome
+set_route_window(struct coord *coord, struct routing *routing,
+                 struct cmd_call *call)
+{
+    struct sets *sets = coord->ordered.sets;
+    size_t start = call->reply->out.used;
+    struct window_head head;
+    bool is_late;
+
+    if (!window_head_read(call->args[2], &head) || coord_is_alone(coord) ||
+        ring_view_map(coord->view) == NULL)
+        return execute_refuse(coord, routing, call,
+                              "ERR malformed request from another node");
+    if (set_route_is_bound(routing->op) || head.step == WINDOW_RUN)
+        return set_route_run(coord, routing, call, head.set);
+    waiting_lock(coord);
+    is_late = head.step == WINDOW_ASK
+                  ? transactions_have_ended(sets, head.set)
+                  : ring_set_epoch(head.set) != sets_status(sets)->epoch;
+    sets_leave(sets);
+    if (!is_late) return set_route_run(coord, routing, call, head.set);
+    reply_raw(call->reply,
+              head.step == WINDOW_ASK ? WINDOW_EMPTY : WINDOW_REFUSED);
+    return execute_finish(coord, routing, call, start);
 }

@@ -31,5 +31,9 @@ WARN_UNUSED struct outcome set_route_phase(struct coord *coord,
 WARN_UNUSED struct outcome set_route_batch(struct coord *coord,
                                            struct routing *routing,
                                            struct cmd_call *call);
+/* The same for a window's request (../windows/format.h). */
+WARN_UNUSED struct outcome set_route_window(struct coord *coord,
+                                            struct routing *routing,
+                                            struct cmd_call *call);
 
 #endif

@@ -130,6 +130,19 @@ sequences_chain(struct coord *coord, uint64_t set, struct rset_request *request,
     return true;
 }
 
+static inline void
+advance(struct sequences *sequences)
+{
+    while (sequences->answered < sequences->last &&
+           request_at(sequences, sequences->answered + 1)->users == 0)
+        sequences->answered++;
+    if (sequences->answered == sequences->last && sequences->room > ROOM_KEPT) {
+        mem_free(sequences->open);
+        sequences->open = NULL;
+        sequences->room = 0;
+    }
+}
+
 void
 sequences_close(struct coord *coord, struct op *op, bool is_void)
 {
@@ -149,16 +162,21 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
         sequences->reply_bytes >= LARGE_BYTES &&
         coord_now(coord) < sequences->large_ms + FEED_SILENCE_MS)
         waits_stop_timeout(op, WAIT_REFUSED, coord_now(coord));
-    while (sequences->answered < sequences->last &&
-           request_at(sequences, sequences->answered + 1)->users == 0)
-        sequences->answered++;
-    if (sequences->answered == sequences->last && sequences->room > ROOM_KEPT) {
-        mem_free(sequences->open);
-        sequences->open = NULL;
-        sequences->room = 0;
-    }
+    advance(sequences);
     op->set.request = (struct rset_request){0};
     op->set.must_cancel = false;
+}
+
+void
+sequences_release(struct coord *coord, uint64_t set,
+                  struct rset_request *request, size_t reply_bytes)
+{
+    struct sequences *sequences = sequences_of(coord, set);
+
+    request_at(sequences, request->sequence)->users--;
+    sequences->reply_bytes += reply_bytes;
+    advance(sequences);
+    *request = (struct rset_request){0};
 }
 
 bool

@@ -26,6 +26,9 @@ bool sequences_chain(struct coord *coord, uint64_t set,
  * sent again and may not have run, so those that follow it must be cancelled.
  */
 void sequences_close(struct coord *coord, struct op *op, bool is_void);
+/* Give back a number that no op has had, and whose reply had so many bytes. */
+void sequences_release(struct coord *coord, uint64_t set,
+                       struct rset_request *request, size_t reply_bytes);
 /* Update op->set.request.answered. Return false if the request that the op
  * follows is void. */
 bool sequences_refresh(struct coord *coord, struct op *op);

@@ -8,6 +8,7 @@
 #include "coord/one_set/verdict.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/waits.h"
+#include "coord/windows/window.h"
 
 enum {
     OVERDUE_MS = 50,
@@ -234,6 +235,7 @@ has_asker(const struct op *op)
 {
     return op->asker.client != NULL || op->asker.link != NULL ||
            op->asker.parent != NULL || op->batch != NULL ||
+           window_decides_replies(op) ||
            (op->asker.item != NULL && !(op->spec->flags & CMD_ATTEMPT));
 }
 

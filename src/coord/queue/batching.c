@@ -105,7 +105,8 @@ static void
 put_commands(const struct coord *coord, struct op *op,
              const struct set_batch *batch)
 {
-    uint8_t index[1 + 2 * CMD_BATCH_MAX];
+    uint8_t index[1 + 2 * CMD_BATCH_MAX + sizeof(batch->proof_ms)];
+    size_t size;
 
     index[0] = WRITE_OVERWRITE;
     op->arg_count = 2;
@@ -115,7 +116,13 @@ put_commands(const struct coord *coord, struct op *op,
         put_reads(coord, op, index);
     }
     index[0] |= CMD_BATCH_DIVISIBLE;
-    wire_put_bytes(&op->args, bytes_of(index, 1 + 2 * batch->command_count));
+    size = 1 + 2 * (size_t)batch->command_count;
+    if (batch->proof_ms != 0) {
+        index[0] |= CMD_BATCH_PROVES;
+        bytes_put_little((char *)index + size, (uint64_t)batch->proof_ms, 8);
+        size += 8;
+    }
+    wire_put_bytes(&op->args, bytes_of(index, size));
 }
 
 static struct op *
@@ -141,7 +148,8 @@ is_bare(const struct set_batch *batch)
     const struct queue_item *item = batch->first;
 
     return batch->room == 1 ||
-           (batch->count == 1 && item->is_write == batch->kind.is_logged &&
+           (batch->count == 1 && batch->proof_ms == 0 &&
+            item->is_write == batch->kind.is_logged &&
             (item->queue == NULL || item->queue->first == item->queue->last));
 }
 

@@ -12,6 +12,12 @@
  * The first item is logged if it writes, or if a write is behind it. A read
  * that has passed counts only if it is answered next, and shows no earlier
  * position.
+ *
+ * A divided ring has no log for all. There, items that would take several round
+ * trips go in a window or a series, and later ones either join that or wait.
+ *
+ * An item of a set without a quorum is loose. It keeps its order only within
+ * its slots, so that its waiting holds up no other set.
  */
 #ifndef COORD_QUEUE_CHAIN_H
 #define COORD_QUEUE_CHAIN_H

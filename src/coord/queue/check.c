@@ -39,6 +39,7 @@ void
 queue_check_chained(const struct queue_item *item,
                     const struct queue_item *previous)
 {
+    if (item->queue->has_loose) return;
     if (previous == NULL) {
         ASSERT_RULE(3, item == item->queue->open);
         return;
@@ -53,7 +54,8 @@ queue_check_turn(const struct client_queue *queue)
 {
     for (const struct queue_item *item = queue->open; item; item = item->next) {
         int carriers = (item->batch != NULL) + (item->op != NULL) +
-                       queue_item_is_at_holder(item);
+                       queue_item_is_at_holder(item) + item->is_windowed +
+                       (item->series != NULL);
 
         if (item->state == QUEUE_SENT) ASSERT_RULE(5, carriers == 1);
         if (item->state == QUEUE_WAITING)

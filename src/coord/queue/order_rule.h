@@ -9,8 +9,15 @@
 
 #include "coord/state.h"
 
+/* Return true if the ring, the connection or its user has chosen `none`. */
+bool order_rule_is_none(const struct coord *coord, const struct client *client);
 bool order_rule_is_chain(const struct coord *coord,
                          const struct client *client);
+/* Return true if a command of several sets must take effect at one instant.
+ * `queue` may be NULL. */
+bool order_rule_isolates(const struct coord *coord,
+                         const struct client_queue *queue,
+                         const struct cmd_spec *spec);
 /* Until the node has its sets: say whether its layout has only one. */
 void order_rule_expect(struct coord *coord, bool is_one_set);
 

@@ -65,6 +65,16 @@ ranking_enter(struct coord *coord, struct queue_item *item,
     ranking_count(coord, item);
 }
 
+/* All but one of the commands that share an item are answered. */
+static inline void
+ranking_leave_shared(struct coord *coord, const struct queue_item *item,
+                     uint32_t count)
+{
+    item->queue->ranked[item->rank] -= (uint16_t)count;
+    item->queue->released += count;
+    coord_admission_leave(coord, count);
+}
+
 /* The item is answered. */
 static inline void
 ranking_leave(struct coord *coord, const struct queue_item *item)

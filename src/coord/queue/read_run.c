@@ -107,27 +107,6 @@ read_run_collect(const struct queue_item *run, struct client *client,
 
 /* ---- Splitting ---- */
 
-/* Insert an item for the reads that follow `previous`, which was a run. */
-static struct queue_item *
-insert_after(struct coord *coord, struct queue_item *previous, uint64_t serial)
-{
-    struct queue_item *item = queue_item_new(coord);
-    struct client_queue *queue = previous->queue;
-
-    item->queue = queue;
-    item->kind = previous->kind;
-    item->began_us = previous->began_us;
-    item->serial = serial;
-    item->fence = previous->fence;
-    item->key_count = 0;
-    item->is_silent = previous->is_silent;
-    item->turn = previous->turn;
-    item->next = previous->next;
-    previous->next = item;
-    if (queue->last == previous) queue->last = item;
-    return item;
-}
-
 /* Give an empty item the tickets up to `end`, and their bytes from `old`. */
 static void
 fill_run(struct queue_item *run, struct ticket *ticket,
@@ -179,12 +158,13 @@ read_run_split(struct coord *coord, struct ticket *ticket)
     run->run = (struct queue_run){0};
     if (first != ticket) {
         fill_run(run, first, ticket, old.data);
-        item = insert_after(coord, run, run->serial + run->run.count);
+        item =
+            queue_item_insert_after(coord, run, run->serial + run->run.count);
     }
     fill_read(coord, item, ticket, old.data);
     last = item;
     if (ticket->text_size > 0) {
-        last = insert_after(coord, last, item->serial);
+        last = queue_item_insert_after(coord, last, item->serial);
         last->spec = NULL;
         last->is_silent = false;
         last->state = QUEUE_ANSWERED;
@@ -192,7 +172,7 @@ read_run_split(struct coord *coord, struct ticket *ticket)
                      ticket->text_size);
     }
     if (ticket->next != NULL) {
-        last = insert_after(coord, last, item->serial + 1);
+        last = queue_item_insert_after(coord, last, item->serial + 1);
         last->is_silent = item->is_silent;
         fill_run(last, ticket->next, NULL, old.data);
     }

@@ -43,6 +43,15 @@ read_run_is_silent(const struct client *client)
     return (client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP)) != 0;
 }
 
+static inline bool
+read_run_has_quorum(const struct coord *coord, const struct queue_item *run,
+                    const struct cmd_call *call)
+{
+    struct quorum quorum = quorum_of_call(coord, call);
+
+    return memcmp(&quorum, &run->kind.quorum, sizeof(quorum)) == 0;
+}
+
 /* Return true if a queue's last item is a run that the read may join. A run is
  * of one turn, so that later reads do not hold up its replies. A command that
  * changes the connection has waited for an empty queue. */
@@ -50,8 +59,6 @@ static inline bool
 read_run_is_open(const struct coord *coord, const struct queue_item *run,
                  const struct cmd_call *call)
 {
-    struct quorum quorum;
-
     if (run->run.open == 0 || run->run.count == READ_RUN_MAX ||
         run->turn != coord->items.turn ||
         run->began_us != coord->env->wall_us ||
@@ -59,9 +66,8 @@ read_run_is_open(const struct coord *coord, const struct queue_item *run,
         run->data.used + (run->run.count + 1U) * call->client->op_largest >
             QUEUE_RUN_BYTES / 2)
         return false;
-    if (LIKELY(coord->env->shared->prefixes == NULL)) return true;
-    quorum = quorum_of_call(coord, call);
-    return memcmp(&quorum, &run->kind.quorum, sizeof(quorum)) == 0;
+    return LIKELY(coord->env->shared->prefixes == NULL) ||
+           read_run_has_quorum(coord, run, call);
 }
 
 /* Return true if the read differs from an open run's last one only by a short

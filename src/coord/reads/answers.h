@@ -20,7 +20,7 @@
 static inline bool
 read_answers_match(const struct frame *reply)
 {
-    return (uint32_t)reply->request_id >= READ_ID_POSTPONED;
+    return (uint32_t)reply->request_id >= READ_ID_PROVEN;
 }
 
 /* Handle such a REPLY. A malformed one breaks the link. */

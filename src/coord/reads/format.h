@@ -25,12 +25,14 @@ enum { READ_REPLIES_BYTES_MAX = 1 << 20 };
 /* The low half of a request id. No op has such a place in the pool. */
 #define READ_ID_FRAME UINT32_MAX
 #define READ_ID_POSTPONED (UINT32_MAX - 1)
+#define READ_ID_PROVEN (UINT32_MAX - 2) /* proof.h */
 
 enum read_fate {
     READ_DONE,
     READ_POSTPONED, /* its slot is busy, or its reply is large */
     READ_UNLEASED,  /* the same for lack of a lease; the index is that set */
     READ_RETURNED,  /* it has not run, and gets no further reply */
+    READ_NEW,       /* done, but without a proof that it is old */
 };
 
 struct read_request {
@@ -104,13 +106,14 @@ read_take_answer(struct wire_reader *in, struct read_answer *answer)
 {
     const char *head = wire_take(in, READ_ANSWER_BYTES).data;
 
-    if (head == NULL || (uint8_t)*head > READ_RETURNED) return false;
+    if (head == NULL || (uint8_t)*head > READ_NEW) return false;
     *answer = (struct read_answer){
         .fate = (enum read_fate)head[0],
         .spent = (uint32_t)bytes_little(head + 4, 4),
         .shown = {bytes_little(head + 8, 8), bytes_little(head + 16, 8)},
         .reply = wire_take(in, bytes_little(head, 4) >> 8)};
-    return !in->is_bad && (answer->fate == READ_DONE) == !!answer->reply.size;
+    return !in->is_bad && (answer->fate == READ_DONE ||
+                           answer->fate == READ_NEW) == !!answer->reply.size;
 }
 
 #endif

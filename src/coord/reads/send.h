@@ -18,6 +18,17 @@ void read_send_ticket(struct coord *coord, struct coord_link *link,
 /* Send such an item of several keys, or a part of one. */
 void read_send_item(struct coord *coord, struct coord_link *link,
                     struct queue_item *item);
+struct read_request_context {
+    const struct batch_kind *kind;
+    struct bytes args; /* in wire form */
+    size_t expected;
+    int64_t wall_ms; /* of a series; 0: it is in none */
+};
+
+/* Send a located part of a series. */
+void read_send_part(struct coord *coord, struct coord_link *link,
+                    struct ticket *ticket, const struct cmd_call *call,
+                    const struct read_request_context *context);
 /* Write the open frames to their links. */
 void read_send_all(struct coord *coord);
 

@@ -26,7 +26,8 @@ find_lease(struct coord *coord, struct quorum quorum)
 
         if (plan.is_current && plan.read > 1 && quorum.scope != SCOPE_LOCAL &&
             read_leases_use(local, plan.read, 1) &&
-            sets->ledgers.prepares == 0 && read_leases_may_cover(sets, 0))
+            ledger_locks_nothing(&sets->ledgers) &&
+            read_leases_may_cover(sets, 0))
             serial = read_leases_of(sets, local->set->id)->serial;
     }
     sets_leave(sets);

@@ -20,5 +20,8 @@ uint32_t reply_merge_least(const struct parts *parts);
 bool reply_merge(struct parts *parts, uint64_t dice, struct buf *out);
 /* Return true if a SCAN reply has no keys and the scan goes on at *cursor. */
 bool reply_merge_is_empty_scan(struct bytes reply, struct bytes *cursor);
+/* Return the size of the bulk string or null at `at`, or 0 for anything else.
+ */
+size_t reply_merge_element_bytes(struct bytes text, size_t at);
 
 #endif

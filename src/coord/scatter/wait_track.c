@@ -36,3 +36,14 @@ wait_track_note(const struct op *op)
     for (uint32_t i = 0; i < op->touched_count && !wrote->is_more_slots; i++)
         wait_track_note_slot(wrote, op->touched[i].slot);
 }
+
+void
+wait_track_note_item(const struct queue_item *item)
+{
+    struct client *client = item->queue->client;
+
+    for (uint32_t i = 0;
+         client != NULL && !client->wrote.is_more_slots && i < item->key_count;
+         i++)
+        wait_track_note_slot(&client->wrote, item->keys[i].slot);
+}

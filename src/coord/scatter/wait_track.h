@@ -10,6 +10,8 @@
 struct client *wait_track_client(const struct asker *asker);
 /* Note the op's slots. Beyond CLIENT_WROTE_MAX, all slots count. */
 void wait_track_note(const struct op *op);
+/* The same for an item of a queue. */
+void wait_track_note_item(const struct queue_item *item);
 void wait_track_note_slot(struct client_wrote *wrote, uint32_t slot);
 
 #endif

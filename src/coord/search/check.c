@@ -25,7 +25,7 @@ search_check_proven(const struct local_set *local, const struct rset_read *read)
     ASSERT_RULE(10, read->is_confirmed);
     ASSERT_RULE(10,
                 !position_less(rset_info(local->log).position, read->needs));
-    ASSERT_RULE(11, local->ledger.prepares == 0);
+    ASSERT_RULE(11, local->ledger.prepares + local->ledger.holds == 0);
 }
 
 void

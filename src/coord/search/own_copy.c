@@ -117,7 +117,7 @@ poll_proof(struct coord *coord, struct op *op, struct copy_proof *proof)
         sets_note_read(local->sets);
         return sleep_until(coord, op, proof->asked_ms + wait_ms);
     }
-    if (local->ledger.prepares > 0) return COPY_REFUSED;
+    if (local->ledger.prepares + local->ledger.holds > 0) return COPY_REFUSED;
     CHECK_RULES(search_check_proven(local, &proof->read));
     proof->is_complete = true;
     return COPY_READY;

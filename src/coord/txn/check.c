@@ -45,7 +45,7 @@ check_new_locks(const struct ledger *ledger)
             CONTAINER_OF(link, struct ledger_record, in_ledger);
         struct wire_reader keys = wire_reader(record->note.keys);
 
-        while (!wire_is_done(&keys)) {
+        while (record->note.kind == LEDGER_PREPARE && !wire_is_done(&keys)) {
             (void)wire_take(&keys, LEDGER_KEY_BYTES - sizeof(uint64_t));
             ASSERT_RULE(2, ledger_holder(ledger, wire_u64(&keys)) == record);
         }

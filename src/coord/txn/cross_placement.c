@@ -63,13 +63,8 @@ cross_placement_give_way(struct cross *cross)
 
 /* Every blocking command is on one of these types. */
 static bool
-is_on_ordered_type(const struct cross *cross, const struct cross_step *step)
+is_on_ordered_type(const struct cmd_spec *spec)
 {
-    struct wire_reader args =
-        wire_reader(extent_bytes(&cross->log, step->args));
-    struct bytes name = wire_bytes(&args);
-    const struct cmd_spec *spec = cmd_find(&name, 1);
-
     return spec != NULL &&
            ((spec->flags & CMD_ATTEMPT) || strcmp(spec->group, "list") == 0 ||
             strcmp(spec->group, "sorted-set") == 0 ||
@@ -83,9 +78,12 @@ find_ordered_keys(const struct cross *cross)
 
     for (uint32_t i = 0; i < cross_step_count(cross); i++) {
         const struct cross_step *step = &cross_steps(cross)[i];
+        struct wire_reader args =
+            wire_reader(extent_bytes(&cross->log, step->args));
+        struct bytes name = wire_bytes(&args);
 
         if (!step->is_write || step->is_overwrite ||
-            !is_on_ordered_type(cross, step))
+            !is_on_ordered_type(cmd_find(&name, 1)))
             continue;
         for (uint32_t k = 0; k < step->keys; k++) {
             uint32_t key = cross_keys_of(cross, step)[k];
@@ -108,4 +106,32 @@ cross_placement_learn(const struct cross *cross)
     if (coord->learning == NULL) coord->learning = learning_new();
     learning_note(coord->learning, set->keys, set->count,
                   find_ordered_keys(cross), coord_now(coord));
+}
+
+void
+cross_placement_learn_exec(struct coord *coord, const struct cmd_call *call)
+{
+    struct named_command command;
+    struct packed_reader reader;
+    struct key_set set = {0};
+    uint64_t ordered = 0;
+
+    for (uint32_t i = 0; i < call->key_count; i++)
+        (void)key_set_add(&set, &call->keys[i]);
+    for (bool is_open = packed_open(&reader, call);
+         is_open && packed_next_command(&reader, &command);) {
+        struct store_key key;
+        uint32_t at;
+
+        if (!(command.spec->flags & CMD_WRITE) ||
+            command.spec->key_first != 1 || !is_on_ordered_type(command.spec))
+            continue;
+        key = store_key(call->store, command.db, command.args[1]);
+        if ((at = key_set_find(&set, &key)) < 64) ordered |= UINT64_C(1) << at;
+    }
+    if (coord->learning == NULL) coord->learning = learning_new();
+    if (set.count >= 2)
+        learning_note(coord->learning, set.keys, set.count, ordered,
+                      coord_now(coord));
+    key_set_deinit(&set);
 }

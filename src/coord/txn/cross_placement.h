@@ -6,6 +6,8 @@
 
 #include "base/base.h"
 
+struct cmd_call;
+struct coord;
 struct cross;
 
 /* Before an attempt, on the fiber: wait while known keys are being moved, and
@@ -20,5 +22,8 @@ bool cross_placement_is_changing(const struct cross *cross);
 void cross_placement_give_way(struct cross *cross);
 /* After a transaction has committed: let the ring learn from it. */
 void cross_placement_learn(const struct cross *cross);
+/* The same for a located EXEC across sets that joins a window. */
+void cross_placement_learn_exec(struct coord *coord,
+                                const struct cmd_call *call);
 
 #endif

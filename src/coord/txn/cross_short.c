@@ -167,6 +167,8 @@ cross_short_begin(struct cross *cross)
     struct coord *coord = cross->coord;
     bool writes = (cross->flags & BRANCH_WRITES) != 0;
 
+    /* From level 13, windows take its place. */
+    if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_13)) return;
     if (cross->needs_leases || cross->attempts > (writes ? ATTEMPTS_MAX : 1) ||
         !op_is_plain_exec(cross->op) || coord_is_alone(coord) ||
         store_has_stubs(coord->store))

@@ -50,14 +50,26 @@ finishing_join(struct coord *coord, struct op *op)
     return outcome_of(op, OUTCOME_DONE);
 }
 
+/* A piece may have to outlast an election, and then recovery. */
 static bool
-has_short_prepare(const struct ledger *ledger, int64_t from_ms, int64_t to_ms)
+may_be_answered(const struct coord *coord, const struct ledger_record *record)
+{
+    int64_t age_ms = coord_now(coord) - record->since_ms;
+
+    if (record->note.kind == LEDGER_PIECE)
+        return age_ms < 4 * coord->timeout_ms;
+    return record->note.kind == LEDGER_PREPARE &&
+           branch_is_short(record->note.head) && age_ms < coord->timeout_ms;
+}
+
+static bool
+has_unfinished(const struct coord *coord, const struct ledger *ledger,
+               int64_t arrived_ms)
 {
     for (const struct ledger_record *record = NULL;
-         ledger->prepares > 0 && (record = ledger_next(ledger, record));) {
-        if (record->note.kind == LEDGER_PREPARE &&
-            branch_is_short(record->note.head) && record->since_ms > from_ms &&
-            record->since_ms <= to_ms)
+         ledger->prepares + ledger->holds > 0 &&
+         (record = ledger_next(ledger, record));) {
+        if (record->since_ms <= arrived_ms && may_be_answered(coord, record))
             return true;
     }
     return false;
@@ -71,12 +83,11 @@ finishing_is_awaited(const struct coord *coord, const struct op *op)
     const struct local_set *local;
     bool is_awaited = false;
 
-    if (sets->ledgers.prepares == 0) return false;
+    if (ledger_locks_nothing(&sets->ledgers)) return false;
     if (op != NULL) arrived_ms -= op_age_ms(coord, op);
     waiting_lock(coord);
     for (uint32_t at = 0; !is_awaited && (local = sets_next_local(sets, &at));)
-        is_awaited = has_short_prepare(
-            &local->ledger, coord_now(coord) - coord->timeout_ms, arrived_ms);
+        is_awaited = has_unfinished(coord, &local->ledger, arrived_ms);
     sets_leave(sets);
     return is_awaited;
 }
@@ -88,14 +99,15 @@ finishing_has_older(const struct coord *coord, int64_t then_ms)
     const struct local_set *local;
     bool has_older = false;
 
-    if (sets->ledgers.prepares == 0) return false;
+    if (ledger_locks_nothing(&sets->ledgers)) return false;
     waiting_lock(coord);
     for (uint32_t at = 0; !has_older && (local = sets_next_local(sets, &at));) {
         const struct ledger_record *record = NULL;
 
         if (rset_held_tenure(local->log) == 0) continue;
         while (!has_older && (record = ledger_next(&local->ledger, record)))
-            has_older = record->note.kind == LEDGER_PREPARE &&
+            has_older = (record->note.kind == LEDGER_PREPARE ||
+                         record->note.kind == LEDGER_PIECE) &&
                         record->since_ms <= then_ms;
     }
     sets_leave(sets);
@@ -107,6 +119,8 @@ finishing_first_slot(const struct coord *coord, const struct op *op,
                      uint32_t slot, uint32_t end)
 {
     if (!finishing_is_awaited(coord, op)) return end;
+    if (coord->ordered.sets->ledgers.holds > 0)
+        return slot; /* any may be held */
     waiting_lock(coord);
     while (slot < end && coord->ordered.sets->ledgers.locks[slot] == 0)
         slot++;

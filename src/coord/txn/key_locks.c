@@ -27,7 +27,9 @@ set_locks_holder(const struct local_set *local, const struct cmd_call *call)
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (local == NULL || call->lease_owner == LEASE_OVERRIDE) return NULL;
+    if (local == NULL || local->ledger.prepares == 0 ||
+        call->lease_owner == LEASE_OVERRIDE)
+        return NULL;
     if (!flush_hold_admits(local, call->lease_owner))
         oldest = flush_hold_of(local); /* excludes all other prepares */
     if (oldest != NULL && !flush_hold_delays(oldest, call)) return NULL;
@@ -40,7 +42,8 @@ bool
 set_locks_allow_sloppy(const struct local_set *local,
                        const struct cmd_call *call)
 {
-    return set_locks_allow(local, call) || flush_hold_of(local) != NULL;
+    return set_locks_holder(local, call) == NULL ||
+           flush_hold_of(local) != NULL;
 }
 
 /* ---- Claims ---- */
@@ -63,7 +66,7 @@ static void
 claim(const struct coord *coord, const struct ledger_record *holder,
       const struct cmd_call *call)
 {
-    struct ledger_claim *claims = coord->ordered.sets->ledgers.claims;
+    struct ledger_totals *totals = &coord->ordered.sets->ledgers;
     int64_t more_ms = 4 * (coord_now(coord) - holder->since_ms);
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -74,8 +77,10 @@ claim(const struct coord *coord, const struct ledger_record *holder,
     }
     if (more_ms > coord->timeout_ms) more_ms = coord->timeout_ms;
     for (uint32_t i = 0; i < count; i++) {
-        if (coord->ordered.sets->ledgers.locks[keys[i].slot] == 0) continue;
-        claims[keys[i].hash % LEDGER_CLAIMS] = (struct ledger_claim){
+        if (totals->locks[keys[i].slot] == 0 &&
+            !ledger_may_hold(totals, keys[i].hash, true))
+            continue;
+        totals->claims[keys[i].hash % LEDGER_CLAIMS] = (struct ledger_claim){
             keys[i].hash, coord_now(coord) + CLAIM_MS + more_ms};
     }
 }
@@ -88,6 +93,12 @@ is_claimed(const struct local_set *local, uint64_t hash, int64_t more_ms)
 
     return one->hash == hash && one->until_ms != 0 &&
            local->sets->time.now_ms < one->until_ms + more_ms;
+}
+
+bool
+set_locks_is_claimed(const struct local_set *local, uint64_t hash)
+{
+    return is_claimed(local, hash, 0);
 }
 
 bool
@@ -120,8 +131,8 @@ set_locks_is_all_claimed(const struct coord *coord,
 
 /* ---- Waiting ---- */
 
-static void
-await_unlock(struct coord *coord, struct op *op)
+void
+set_locks_await(struct coord *coord, struct op *op)
 {
     waits_stop_timeout(op, WAIT_KEY, coord_now(coord));
     coord->ordered.sets->ledgers.waiting_workers |= UINT64_C(1)
@@ -190,7 +201,7 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
     bool may_wait =
         branch_read_head(call->args[1], &head) &&
         op_age_ms(coord, op) < coord->timeout_ms / 4 &&
-        flush_hold_of(local) == NULL &&
+        flush_hold_of(local) == NULL && passage_conflict(local, call) == NULL &&
         !(cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call));
 
     /* The holder's node thus learns that this key's set should decide. */
@@ -204,7 +215,7 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
         return true;
     }
     op_mark(op, OP_MAY_PARK);
-    if (holder != NULL) await_unlock(coord, op);
+    if (holder != NULL) set_locks_await(coord, op);
     return false;
 }
 
@@ -254,7 +265,8 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
 {
     if (holder == NULL) return false;
     if (call->lease_owner != 0 ||
-        op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
+        (!ledger_is_hold(&holder->note) &&
+         op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1))
         claim(coord, holder, call);
     if (is_stuck(coord, holder->since_ms)) {
         reply_error(call->reply,
@@ -266,17 +278,33 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {
-        await_unlock(coord, op);
+        set_locks_await(coord, op);
         return false;
     }
     return true;
 }
 
 bool
-set_locks_refuse(struct coord *coord, struct op *op,
-                 const struct local_set *local, struct cmd_call *call)
+set_locks_refuse(struct coord *coord, struct op *op, struct local_set *local,
+                 struct cmd_call *call)
 {
-    return refuse(coord, op, call, set_locks_holder(local, call));
+    const struct ledger_record *holder = set_locks_holder(local, call);
+
+    if (holder == NULL && local != NULL &&
+        call->lease_owner != LEASE_OVERRIDE &&
+        (holder = passage_obstacle(coord, op, local, call)) != NULL &&
+        !passage_wait(coord, op, local, call, holder))
+        claim(coord, holder, call);
+    if (!refuse(coord, op, call, holder)) return false;
+    if (op->passage.tenure != 0) set_locks_leave(coord, op, local);
+    return true;
+}
+
+void
+set_locks_leave(struct coord *coord, struct op *op, struct local_set *local)
+{
+    if (op->passage.place != 0) set_locks_wake(coord);
+    passage_leave(op, local);
 }
 
 bool
@@ -293,10 +321,11 @@ set_locks_refuse_stage(struct coord *coord, struct op *op,
         store_lock(call->store, call->keys[i].slot);
         store_unlock(call->store, call->keys[i].slot);
     }
-    if (sets->ledgers.prepares == 0) return false;
+    if (ledger_locks_nothing(&sets->ledgers)) return false;
     waiting_lock(coord);
     for (uint32_t i = 0; i < call->key_count; i++) {
         const struct store_key *key = &call->keys[i];
+        const struct ledger_lock *hold;
         const struct local_set *local =
             sets_find(sets, sets_id(sets, key->slot));
 
@@ -304,6 +333,10 @@ set_locks_refuse_stage(struct coord *coord, struct op *op,
         if (!flush_hold_admits(local, call->lease_owner))
             oldest = older(oldest, flush_live_hold_of(local));
         oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
+        hold = ledger_next_hold(&local->ledger, key->hash, NULL);
+        /* A fork cannot end its holds, and passes them. */
+        if (hold != NULL && rset_outage(local->log).acting == RSET_NO_OWNER)
+            oldest = older(oldest, hold->record);
     }
     is_refused = refuse(coord, op, call, oldest);
     sets_leave(sets);

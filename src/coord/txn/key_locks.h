@@ -1,5 +1,5 @@
 /*
- * key_locks.h - keep commands away from the keys of prepared transactions.
+ * key_locks.h - keep commands away from the keys of prepares and holds.
  *
  * A lock has no queue. Its waiters try again when a prepare ends. One that
  * short commits could starve claims the key, and they cannot prepare it for a
@@ -10,6 +10,7 @@
 
 #include "cluster/replication/host/access.h"
 #include "coord/state.h"
+#include "coord/windows/passage.h"
 
 #define ALL_KEYS_BUSY_ERROR                                                    \
     "BUSY a script or transaction holds all keys; nothing was written. "       \
@@ -21,26 +22,35 @@
 const struct ledger_record *set_locks_holder(const struct local_set *local,
                                              const struct cmd_call *call);
 
+/* Return true if no prepare and no hold is in the call's way. */
 static inline bool
 set_locks_allow(const struct local_set *local, const struct cmd_call *call)
 {
-    return local == NULL || LIKELY(local->ledger.prepares == 0) ||
-           set_locks_holder(local, call) == NULL;
+    return local == NULL ||
+           LIKELY((local->ledger.prepares | local->ledger.holds) == 0) ||
+           (set_locks_holder(local, call) == NULL &&
+            passage_conflict(local, call) == NULL);
 }
 
-/* The same without a quorum, when the hold of a flush does not count. */
+/* The same without a quorum, when only the prepares of keys count. */
 bool set_locks_allow_sloppy(const struct local_set *local,
                             const struct cmd_call *call);
 
 /* For a call that could not run. Return true if it has met a lock and now has a
  * reply: BRANCH_LOCKED, or BUSY if the lock is old. */
 bool set_locks_refuse(struct coord *coord, struct op *op,
-                      const struct local_set *local, struct cmd_call *call);
-/* The same for PREPARE or DECIDE of a short commit, which may also have met a
- * lease. */
+                      struct local_set *local, struct cmd_call *call);
+/* The op has executed after it had met holds. */
+void set_locks_leave(struct coord *coord, struct op *op,
+                     struct local_set *local);
+/* Have the op try again when a prepare or hold ends. */
+void set_locks_await(struct coord *coord, struct op *op);
+/* As set_locks_refuse(), for PREPARE or DECIDE of a short commit, which may
+ * also have met a lease. */
 bool set_locks_refuse_short(struct coord *coord, struct op *op,
                             const struct local_set *local,
                             struct cmd_call *call);
+bool set_locks_is_claimed(const struct local_set *local, uint64_t hash);
 bool set_locks_are_claimed(const struct local_set *local,
                            const struct cmd_call *call);
 /* A transaction's hold has kept out a command, or one that takes several
@@ -55,7 +65,7 @@ bool set_locks_is_all_claimed(const struct coord *coord,
  * commands get ALL_KEYS_BUSY_ERROR. It takes the sets' lock itself, and also
  * works on a single node. */
 bool set_locks_has_stuck_hold(const struct coord *coord);
-/* A prepare ends: wake the workers that have waiters. */
+/* A prepare or hold ends: wake the workers that have waiters. */
 void set_locks_wake(struct coord *coord);
 
 /* ---- Without it ---- */

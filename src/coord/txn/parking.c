@@ -29,7 +29,7 @@ static bool
 must_park(const struct coord *coord, const struct op *op)
 {
     return (!op_is_branch(op) || op_has(op, OP_MAY_PARK)) && !op_is_batch(op) &&
-           oldest_holder(coord, op).owner != 0;
+           !op_is_window(op) && oldest_holder(coord, op).owner != 0;
 }
 
 static bool

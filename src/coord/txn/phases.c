@@ -278,7 +278,7 @@ phases_delay_flush(const struct coord *coord, struct op *op,
 
     /* A flush whose hold has ended is refused. */
     if (hold_id_is_inner(id) && !is_inside) return false;
-    if (local->ledger.prepares > (is_inside ? 1 : 0)) {
+    if (local->ledger.prepares + local->ledger.holds > (is_inside ? 1 : 0)) {
         /* A hold keeps new prepares out by itself. */
         if (flush_hold_of(local) == NULL) {
             local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;

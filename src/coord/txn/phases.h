@@ -47,4 +47,12 @@ void phases_note_batch(struct execution *exec, const struct cmd_call *call,
 bool phases_delay_flush(const struct coord *coord, struct op *op,
                         struct local_set *local, uint64_t id);
 
+/* Return true if the execution's located batch has the phases of commits. */
+static inline bool
+phases_are_batched(const struct execution *exec)
+{
+    return op_is_batch(exec->op) &&
+           cmd_batch_has_phases(exec->coord->env->batch);
+}
+
 #endif

@@ -10,6 +10,8 @@
 #include "coord/scatter/parts.h"
 #include "coord/txn/check.h"
 #include "coord/txn/lease_queue.h"
+#include "coord/windows/format.h"
+#include "coord/windows/request.h"
 #include "storage/txn/branch_format.h"
 
 enum { ATTEMPTS_MAX = 1024, SWEEP_MS = 50, AGAIN_MS = 200 };
@@ -46,10 +48,15 @@ set_round(struct op *op, struct branch_head head)
 
 /* ---- Starting ---- */
 
+/* Holds have a recovery of their own. A seal must not wait for an order. */
 static bool
-is_due(const struct coord *coord, const struct ledger_record *record)
+is_due(const struct coord *coord, const struct local_set *local,
+       const struct ledger_record *record)
 {
+    if (ledger_is_hold(&record->note)) return false;
     if (branch_is_short(record->note.head) &&
+        !(record->note.kind == LEDGER_ORDER &&
+          transactions_are_draining(local)) &&
         coord_now(coord) < record->since_ms + coord->timeout_ms)
         return false;
     return !record->is_settled && coord_now(coord) >= record->resolve_ms &&
@@ -67,6 +74,9 @@ begin_attempt(struct coord *coord, const struct local_set *local,
     const struct bytes name = COMMAND;
     enum branch_phase phase =
         note->kind == LEDGER_PREPARE ? PHASE_ASK : PHASE_POLL;
+    uint64_t asked = note->kind == LEDGER_ORDER
+                         ? window_order_id(note->transaction)
+                         : note->transaction;
     struct client nobody = {.proto = 2, .quorum.scope = SCOPE_ALL};
     struct cmd_call call = {.client = &nobody, .spec = cmd_find(&name, 1)};
     struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
@@ -76,9 +86,12 @@ begin_attempt(struct coord *coord, const struct local_set *local,
         phase == PHASE_POLL && !transactions_are_draining(local)
             ? note->copies
             : ring_view_as_set(coord->view, coord->view->write_quorum);
+    /* A piece's replies wait for W themselves. Its set may be this one, with
+     * fewer members left than that. */
+    if (note->kind == LEDGER_ORDER) nobody.quorum = WINDOW_COMMIT_QUORUM;
     for (uint32_t i = 0; i < ledger_set_count(note); i++) {
         struct branch_head head =
-            head_for(coord, note->transaction, ledger_set_at(note, i), phase);
+            head_for(coord, asked, ledger_set_at(note, i), phase);
         struct buf out = {0};
 
         branch_write_head(&out, &head);
@@ -106,7 +119,7 @@ start_locked(struct coord *coord)
             if (flush_is_record(record) &&
                 flush_hold_is_awaited(coord, local, record))
                 continue;
-            if (is_due(coord, record))
+            if (is_due(coord, local, record))
                 return begin_attempt(coord, local, record);
         }
     }

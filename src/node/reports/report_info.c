@@ -99,6 +99,11 @@ info_coord(struct report *report)
          offsetof(struct coord_stats, cross_transactions)},
         {"transaction_restarts",
          offsetof(struct coord_stats, transaction_restarts)},
+        {"windows", offsetof(struct coord_stats, windows)},
+        {"window_commands", offsetof(struct coord_stats, window_commands)},
+        {"window_fallbacks", offsetof(struct coord_stats, window_fallbacks)},
+        {"window_denials", offsetof(struct coord_stats, window_denials)},
+        {"series_repeats", offsetof(struct coord_stats, series_repeats)},
         {"transactions_recovered",
          offsetof(struct coord_stats, transactions_recovered)},
         {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
@@ -165,6 +170,7 @@ info_sets(struct report *report)
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
     line(report, "transactions_prepared", report->totals.prepares.count);
     line(report, "transactions_stuck", report->totals.prepares.stuck);
+    line(report, "held_keys", report->totals.held_keys);
     line(report, "copies_sent", report->totals.entries_sent);
     line(report, "copies_taken", report->totals.entries_applied);
     line(report, "quorum_wait_ms", status->waited_ms);

@@ -128,7 +128,9 @@ attempt_is_grouped(const struct cmd_call *call)
 
     if (!(call->spec->flags & CMD_ATTEMPT)) return false;
     spec = unwrap(call->args, call->arg_count, &attempt);
-    if (spec == NULL || attempt_is_move(spec)) return false;
+    if (spec == NULL || attempt_is_move(spec) ||
+        (attempt.flags & ATTEMPT_UNLISTED))
+        return false;
     for (uint32_t i = 1; i < call->key_count; i++) {
         if (call->keys[i].slot != call->keys[0].slot) return true;
     }
@@ -181,10 +183,12 @@ reply_notice(struct reply *reply, const struct notice *notice)
 static void
 shift_keys(struct cmd_call *call, int32_t by)
 {
-    uint32_t i;
+    uint32_t *args = call->env->keys.args;
 
-    for (i = 0; i < call->key_count; i++)
-        call->env->keys.args[i] += (uint32_t)by;
+    /* In a window, other commands' keys may come first. */
+    if (call->is_in_batch) args += call->key_args - args;
+    for (uint32_t i = 0; i < call->key_count; i++)
+        args[i] += (uint32_t)by;
 }
 
 static void

@@ -29,6 +29,8 @@ enum attempt_flag {
     ATTEMPT_PROBE = 1 << 1, /* register and report, but take nothing */
     /* Do not register: the command may run away from its source's primary. */
     ATTEMPT_UNLISTED = 1 << 2,
+    ATTEMPT_WATCHES =
+        1 << 3, /* from level 13: `takes` counts even if it is 0 */
 };
 
 enum { ATTEMPT_HEADER_BYTES = 21, ATTEMPT_PREFIX_ARGS = 2 };
@@ -70,7 +72,7 @@ bool attempt_is_needed(const struct cmd_spec *spec, const struct bytes *args,
 bool attempt_is_move(const struct cmd_spec *spec);
 /* Return true for commands that reply with every key that has something. */
 bool attempt_is_gathering(const struct cmd_spec *spec);
-/* Return true for a located attempt on several slots, except of a move. */
+/* Return true for a located attempt on several slots that may be divided. */
 bool attempt_is_grouped(const struct cmd_call *call);
 /* Return true if an attempt of XREAD is best run at the primary: it fixes `$`
  * there before later writes arrive, or registers an idle client. */

@@ -77,7 +77,8 @@ may_use(struct cmd_call *call, struct refusal *refusal)
         !(rivals > 0 && cmd_block_is_probe(call) && cmd_block_is_retry(call)) &&
         supply_count(call->store, object, &request.condition, rivals + 1) >
             rivals;
-    if (attempt->takes != 0 && attempt->looked++ >= attempt->takes &&
+    if ((attempt->takes != 0 || (attempt->flags & ATTEMPT_WATCHES)) &&
+        attempt->looked++ >= attempt->takes &&
         (refusal->is_ready || is_type_error(call, &request))) {
         attempt->notice.is_ready = true;
         return false;

@@ -158,8 +158,10 @@ struct client {
     struct lateness late;
     struct late_keys late_keys;
     struct seen_siblings *seen_siblings; /* owned; NULL until needed */
-    struct quorum quorum;                /* KULA.QUORUM: what it says itself */
-    struct subscriber *subscriber;       /* subscriber.h; NULL: never needed */
+    bool is_bundling;  /* its next commands must take effect at one instant */
+    bool is_unordered; /* it has chosen `pipeline-order none` for itself */
+    struct quorum quorum;          /* KULA.QUORUM: what it says itself */
+    struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
     struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */
     size_t query_used, query_room, out_used, out_room;

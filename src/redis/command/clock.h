@@ -25,7 +25,7 @@ cmd_clock_update(struct cmd_call *call)
     if (UNLIKELY(env->ticks - env->clock_ticks > env->limits.clock_ticks ||
                  lock_has_slept))
         (void)cmd_clock_read(env);
-    if (env->clock_us > env->wall_us)
+    if (env->clock_us > env->wall_us && !call->has_time)
         call->wall_ms = (int64_t)(env->clock_us / 1000);
 }
 

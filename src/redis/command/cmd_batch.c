@@ -51,8 +51,20 @@ cmd_batch_count(struct bytes index)
     size_t count;
 
     if (index.size == 0 || !(*index.data & CMD_BATCH_DIVISIBLE)) return 0;
+    if (*index.data & CMD_BATCH_PROVES)
+        index.size -= min_u64(index.size - 1, 8);
     count = (index.size - 1) / 2;
     return count <= CMD_BATCH_MAX ? (uint32_t)count : 0;
+}
+
+bool
+cmd_batch_proves(const struct cmd_call *call, int64_t *wall_ms)
+{
+    struct bytes index = call->args[call->arg_count - 1];
+
+    if (index.size <= 8 || !(*index.data & CMD_BATCH_PROVES)) return false;
+    *wall_ms = (int64_t)bytes_little(index.data + index.size - 8, 8);
+    return true;
 }
 
 bool
@@ -199,6 +211,25 @@ cmd_batch_locate(struct cmd_call *call)
     return true;
 }
 
+/* The key stands for the request's set, whose primary decodes the rest. */
+static bool
+locate_window(struct cmd_call *call)
+{
+    struct bytes slot = call->args[1];
+    struct store_key key = {.name = BYTES_LIT("")};
+
+    if (slot.size != 2) return true;
+    key.slot =
+        (uint32_t)bytes_little(slot.data, 2) % store_slot_count(call->store);
+    return key_locks_append(call, &call->env->keys, &key);
+}
+
+static void
+refuse_window(struct cmd_call *call)
+{
+    reply_error(call->reply, "ERR this node is in no ring");
+}
+
 enum {
     BATCH_FLAGS = CMD_INTERNAL | CMD_MOVABLEKEYS | CMD_NOSCRIPT |
                   CMD_SKIP_MONITOR | CMD_HEAD
@@ -222,6 +253,16 @@ const struct cmd_spec cmd_batch_table[] = {
      .complexity = "that of the commands",
      .summary = "Runs several reads with one confirmation.",
      .syntax = "command key [argument [argument ...]] index"},
+    {.name = "kula.window", .group = "generic",
+     .args_min = 4, .args_max = 4,
+     .flags = CMD_WRITE | BATCH_FLAGS,
+     .route = CMD_ROUTE_WINDOW, .locate = locate_window,
+     .classify = write_class_overwrite,
+     .run = refuse_window, .acl = "write slow", .since = "2.0.0",
+     .level = FEATURE_LEVEL_13,
+     .complexity = "that of the commands",
+     .summary = "Holds, orders or runs commands that span replica sets.",
+     .syntax = "slot head body"},
     {.name = NULL},
 };
 /* clang-format on */

@@ -14,6 +14,9 @@
  * cmd_batch_fate in place of the time. So are all later commands
  * on its slots. If nothing can run, it ends as CMD_SPANNING instead.
  *
+ * From level 13, KULA.BATCH_RO may have CMD_BATCH_PROVES. Its index then ends
+ * with the i64 Unix ms at which to read. coord/one_set/read.h has the proofs.
+ *
  * KULA.BATCH has an enum cmd_batch_order in place of the further askers.
  *
  * A read with CMD_BATCH_EARLY has one more argument than its count says: the
@@ -31,6 +34,7 @@ enum {
      * round trips in which the read would wait for its client's writes. */
     CMD_BATCH_LOGGED_READ_MAX = 64 * 1024,
     CMD_BATCH_DIVISIBLE = 0x80, /* a batch without it is refused */
+    CMD_BATCH_PROVES = 0x40,
     CMD_BATCH_PARTIAL = 1,
     /* For the further askers: there are none, and the read is skipped if the
      * previous one is. */
@@ -82,6 +86,8 @@ struct bytes cmd_batch_name(bool is_write);
 
 /* Return the number of commands, or 0 if the index is malformed. */
 uint32_t cmd_batch_count(struct bytes index);
+/* Return true, with its time, if the batch has CMD_BATCH_PROVES. */
+bool cmd_batch_proves(const struct cmd_call *call, int64_t *wall_ms);
 /* Return false if the batch is malformed, or has an unknown command. */
 WARN_UNUSED bool cmd_batch_read(struct cmd_batch *batch,
                                 const struct bytes *args, uint32_t arg_count);

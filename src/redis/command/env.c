@@ -43,6 +43,7 @@ cmd_env_init(struct cmd_env *env, struct cmd_shared *shared, uint32_t worker)
 void
 cmd_env_deinit(struct cmd_env *env)
 {
+    mem_free(env->unordered_users);
     uint32_t i;
 
     for (i = 0; env->stats != NULL && i < cmd_count(); i++)
@@ -264,6 +265,13 @@ cmd_env_refresh(struct cmd_env *env)
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;
     env->limits.pipeline_order =
         (uint8_t)settings_int(settings, SETTING_PIPELINE_ORDER);
+    env->limits.has_set_isolation =
+        settings_is_set(settings, SETTING_MULTI_KEY_ISOLATION);
+    mem_free(env->unordered_users);
+    env->unordered_users =
+        settings_is_default(settings, SETTING_UNORDERED_USERS)
+            ? NULL
+            : settings_text(settings, SETTING_UNORDERED_USERS);
     refresh_buffer_limits(env);
     keys_trim(env);
     refresh_recent(env);

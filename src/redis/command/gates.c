@@ -57,6 +57,10 @@ reject(struct cmd_call *call, const char *message)
     if (call->spec != NULL && call->spec->route == CMD_ROUTE_BATCH &&
         (call->client->flags & CLIENT_PROXY))
         return;
+    if (call->spec != NULL && call->spec->route == CMD_ROUTE_WINDOW) {
+        reply_error(call->reply, text);
+        return;
+    }
     /* The admin port only tests its user's rights; no client gets an error. */
     if (call->client->id == 0 && !(call->client->flags & CLIENT_PROXY)) {
         reply_error(call->reply, text);

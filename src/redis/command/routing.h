@@ -31,6 +31,7 @@ enum cmd_route {
     CMD_ROUTE_EXEC,
     CMD_ROUTE_SELECT, /* changes the database of later commands in EXEC */
     CMD_ROUTE_BATCH,  /* cmd_batch.h */
+    CMD_ROUTE_WINDOW, /* coord/windows/format.h */
     /* Internal commands: one node's share of the routes above. */
     CMD_ROUTE_PEER_READ,
     CMD_ROUTE_PEER_SEARCH,

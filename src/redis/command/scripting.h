@@ -4,7 +4,7 @@
 #ifndef REDIS_COMMAND_SCRIPTING_H
 #define REDIS_COMMAND_SCRIPTING_H
 
-#include "base/bytes.h"
+#include "base/buf.h"
 
 struct cmd_call;
 struct cmd_env;
@@ -47,6 +47,11 @@ struct scripting {
      * not contain the word "publish". */
     bool (*may_publish)(const struct cmd_env *env, const struct cmd_spec *spec,
                         struct bytes argument);
+    /* Append the source of such a script and return true, if it is known here
+     * and is plain (script/analysis.h). */
+    bool (*add_plain_source)(const struct cmd_env *env,
+                             const struct cmd_spec *spec, struct bytes argument,
+                             struct buf *out);
     void (*stats)(const struct cmd_call *call, struct scripting_stats *stats);
 };
 

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "redis/script/analysis.h"
+#include "redis/script/shebang.h"
 
 void
 cache_init(struct script_cache *cache)
@@ -27,7 +28,8 @@ cache_new_script(struct script_cache *cache, struct sha1 sha1,
     *script = (struct script){
         .sha1 = sha1,
         .source = bytes_of(script + 1, source.size),
-        .flags = analysis_add_flags(source, flags),
+        .flags = analysis_add_flags(source, flags) |
+                 (analysis_is_plain(source) ? SCRIPT_IS_PLAIN : 0),
         .serial = atomic_fetch_add(&cache->serial, 1) + 1,
         .references = 1,
     };

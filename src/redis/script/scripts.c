@@ -66,6 +66,29 @@ has_no_writes(const struct cmd_env *env, const struct cmd_spec *spec,
     return (flags_of(env, spec, argument) & SCRIPT_NO_WRITES) != 0;
 }
 
+/* A function can be replaced while its call is under way. */
+static bool
+add_plain_source(const struct cmd_env *env, const struct cmd_spec *spec,
+                 struct bytes argument, struct buf *out)
+{
+    struct script *script = NULL;
+    struct sha1 sha1;
+    bool is_plain;
+
+    if (renames_of(env->shared->settings) != NULL) return false;
+    if (scripting_is_eval(spec)) {
+        is_plain = analysis_is_plain(argument);
+    } else {
+        if (scripting_is_evalsha(spec) && sha1_parse(argument, &sha1))
+            script = cache_find(&env->shared->scripts->cache, &sha1, NULL);
+        is_plain = script != NULL && (script->flags & SCRIPT_IS_PLAIN);
+        if (is_plain) argument = script->source;
+    }
+    if (is_plain) buf_must_add(out, argument.data, argument.size);
+    cache_release(script);
+    return is_plain;
+}
+
 static bool
 names_publish(struct bytes source)
 {
@@ -143,6 +166,7 @@ static const struct scripting scripting = {
     .has_no_writes = has_no_writes,
     .only_reads = only_reads,
     .may_publish = may_publish,
+    .add_plain_source = add_plain_source,
     .stats = gather_stats,
 };
 

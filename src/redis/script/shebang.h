@@ -20,6 +20,7 @@ enum script_flag {
     SCRIPT_ALLOW_OOM = 1 << 1,
     SCRIPT_NO_SHEBANG = 1 << SCRIPT_FLAG_COUNT,
     SCRIPT_ONLY_READS = 2 << SCRIPT_FLAG_COUNT, /* see analysis.h */
+    SCRIPT_IS_PLAIN = 4 << SCRIPT_FLAG_COUNT,   /* likewise */
 };
 
 /* By bit number. */

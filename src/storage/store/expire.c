@@ -123,13 +123,15 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
                 slot, table, {&table->buckets[b], i}, 0, false};
             struct object *object;
             uint32_t tick;
+            uint64_t hash;
 
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
             if (may_drop && is_due(object, expiry) &&
-                !lookup_is_held(store, slot_index(store, slot), object)) {
-                end_expired(store, &found, object,
-                            lookup_object_hash(store, object), wall_ms);
+                !lookup_is_held(store, slot_index(store, slot), object) &&
+                !order_delays_expiry(
+                    store, hash = lookup_object_hash(store, object))) {
+                end_expired(store, &found, object, hash, wall_ms);
                 dropped++;
                 /* a sibling may stand there now, with an expiry of its own */
                 if (!place_has_expiry(found.place)) continue;

@@ -79,6 +79,15 @@ order_may_drop(const struct store *store, uint32_t slot)
 }
 
 /* Return a negative time if the slot's expired fields must all stay. */
+static inline bool
+order_delays_expiry(const struct store *store, uint64_t hash)
+{
+    const struct store_order *order = order_of_store(store);
+
+    return order != NULL && order->delays_expiry != NULL &&
+           order->delays_expiry(order->self, hash);
+}
+
 static inline int64_t
 order_confirmed_ms(const struct store *store, uint32_t slot)
 {

@@ -177,8 +177,9 @@ struct store_order {
     void (*visited)(void *self);
     /* An executing write is about to append to the commit log. */
     void (*logging)(void *self);
-    /* These three run with the slot locked. */
+    /* These four run with the slot locked. */
     bool (*may_drop)(void *self, uint32_t slot);
+    bool (*delays_expiry)(void *self, uint64_t hash); /* optional */
     /* No command will run on this copy of the slot with an earlier time. */
     int64_t (*confirmed_ms)(void *self, uint32_t slot);
     void (*dropped)(void *self, uint32_t slot, uint64_t hash,

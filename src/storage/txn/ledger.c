@@ -37,9 +37,16 @@ key_count(const struct ledger_note *note)
 }
 
 static uint32_t
-slot_at(const struct ledger_note *note, size_t at)
+slot_and_access_at(const struct ledger_note *note, size_t at)
 {
     return (uint32_t)bytes_little(note->keys.data + at * LEDGER_KEY_BYTES, 2);
+}
+
+static uint32_t
+slot_at(const struct ledger_note *note, size_t at)
+{
+    return slot_and_access_at(note, at) &
+           (ledger_is_hold(note) ? LEDGER_WATCHES - 1 : UINT16_MAX);
 }
 
 static uint64_t
@@ -54,7 +61,7 @@ read_note(struct wire_reader *in, uint32_t slot_count, struct ledger_note *note)
     uint8_t kind = wire_u8(in);
     uint64_t slot;
 
-    if (kind > LEDGER_OUTCOME) return false;
+    if (kind > LEDGER_ORDER) return false;
     *note = (struct ledger_note){.kind = kind, .transaction = wire_u64(in)};
     if (kind == LEDGER_REMOVAL) return !in->is_bad;
     slot = wire_varint(in);
@@ -71,7 +78,8 @@ read_note(struct wire_reader *in, uint32_t slot_count, struct ledger_note *note)
     for (size_t i = 0; i < key_count(note); i++) {
         if (slot_at(note, i) >= slot_count) return false;
     }
-    return kind == LEDGER_PREPARE || note->keys.size == 0;
+    return kind == LEDGER_PREPARE || ledger_is_hold(note) ||
+           note->keys.size == 0;
 }
 
 /* ---- Records ---- */
@@ -92,6 +100,34 @@ add_to(_Atomic uint32_t *total, uint32_t step)
 }
 
 static void
+count_hold(struct ledger *ledger, const struct ledger_record *record,
+           uint32_t step)
+{
+    struct ledger_totals *totals = ledger->totals;
+    struct ledger_count *filter = totals->filter;
+    uint32_t keys = 0;
+
+    if (filter == NULL)
+        totals->filter = filter =
+            mem_must_zero(LEDGER_FILTER * sizeof(*filter));
+    for (size_t i = 0; i < key_count(&record->note); i++) {
+        const struct ledger_lock *lock = &record->locks[i];
+        struct ledger_count *count;
+
+        if (lock->record == NULL) continue;
+        count = &filter[lock->by_key.hash % LEDGER_FILTER];
+        add_to(&count->holds, step);
+        if (lock->writes) add_to(&count->writers, step);
+        if (lock->watches)
+            add_to(&totals->locks[slot_at(&record->note, i)], step);
+        keys += step;
+    }
+    ledger->holds += step;
+    add_to(&totals->held_keys, keys);
+    add_to(&totals->holds, step);
+}
+
+static void
 count_record(struct ledger *ledger, const struct ledger_record *record,
              int32_t sign)
 {
@@ -101,11 +137,33 @@ count_record(struct ledger *ledger, const struct ledger_record *record,
     ledger->bytes += (size_t)sign * record->bytes;
     totals->bytes += (size_t)sign * record->bytes;
     add_to(&totals->records, step);
+    if (ledger_is_hold(&record->note)) count_hold(ledger, record, step);
     if (record->note.kind != LEDGER_PREPARE) return;
     ledger->prepares += step;
     add_to(&totals->prepares, step);
     for (size_t i = 0; i < key_count(&record->note); i++)
         totals->locks[slot_at(&record->note, i)] += step;
+}
+
+/* A hot key can be in a piece a thousand times. It gets one lock, or each
+ * search and removal would walk them all. */
+static void
+add_hold(struct ledger *ledger, struct ledger_record *record, size_t at)
+{
+    uint32_t access = slot_and_access_at(&record->note, at);
+    uint64_t hash = hash_at(&record->note, at);
+    struct hash_link *link = hash_index_first(&ledger->by_held_key, hash);
+    struct ledger_lock *lock =
+        link != NULL ? CONTAINER_OF(link, struct ledger_lock, by_key) : NULL;
+
+    record->locks[at] = (struct ledger_lock){0};
+    if (lock == NULL || lock->record != record) {
+        lock = &record->locks[at];
+        lock->record = record;
+        hash_index_add(&ledger->by_held_key, &lock->by_key, hash);
+    }
+    lock->writes |= !(access & LEDGER_READS);
+    lock->watches |= (access & LEDGER_WATCHES) != 0;
 }
 
 /* The record's locks are followed by its copy of the note. */
@@ -120,9 +178,14 @@ add_record(struct ledger *ledger, struct bytes encoded, size_t keys,
     struct wire_reader in = wire_reader(bytes_of(copy, encoded.size));
 
     *record = (struct ledger_record){.bytes = head + encoded.size,
+                                     .serial = ++ledger->totals->serial,
                                      .since_ms = now_ms};
     (void)read_note(&in, ledger->totals->slot_count, &record->note);
     for (size_t i = 0; i < keys; i++) {
+        if (ledger_is_hold(&record->note)) {
+            add_hold(ledger, record, i);
+            continue;
+        }
         record->locks[i].record = record;
         hash_index_add(&ledger->by_key, &record->locks[i].by_key,
                        hash_at(&record->note, i));
@@ -135,9 +198,14 @@ add_record(struct ledger *ledger, struct bytes encoded, size_t keys,
 static void
 remove_record(struct ledger *ledger, struct ledger_record *record)
 {
+    struct hash_index *index =
+        ledger_is_hold(&record->note) ? &ledger->by_held_key : &ledger->by_key;
+
     count_record(ledger, record, -1);
-    for (size_t i = 0; i < key_count(&record->note); i++)
-        hash_index_remove(&ledger->by_key, &record->locks[i].by_key);
+    for (size_t i = 0; i < key_count(&record->note); i++) {
+        if (record->locks[i].record != NULL)
+            hash_index_remove(index, &record->locks[i].by_key);
+    }
     hash_index_remove(&ledger->by_id, &record->by_id);
     chain_remove(&record->in_ledger);
     mem_free(record);
@@ -155,7 +223,7 @@ ledger_clear(struct ledger *ledger)
         record = next;
     }
     ASSERT(ledger->bytes == 0 && ledger->prepares == 0 &&
-           ledger->by_key.count == 0);
+           ledger->by_key.count == 0 && ledger->by_held_key.count == 0);
 }
 
 bool
@@ -169,7 +237,8 @@ ledger_take(struct ledger *ledger, struct bytes notes, int64_t now_ms)
         struct ledger_note note;
 
         if (!read_note(&in, ledger->totals->slot_count, &note)) return false;
-        for (size_t i = 0; i < key_count(&note); i++)
+        for (size_t i = 0; note.kind == LEDGER_PREPARE && i < key_count(&note);
+             i++)
             PREFETCH_WRITE(&ledger->totals->locks[slot_at(&note, i)]);
         old = ledger_find(ledger, note.transaction);
         if (old != NULL) remove_record(ledger, old);
@@ -233,4 +302,26 @@ ledger_next(const struct ledger *ledger, const struct ledger_record *record)
     return link != &ledger->records
                ? CONTAINER_OF(link, struct ledger_record, in_ledger)
                : NULL;
+}
+
+struct ledger_record *
+ledger_previous(const struct ledger *ledger, const struct ledger_record *record)
+{
+    struct chain *link =
+        record != NULL ? record->in_ledger.prev : ledger->records.prev;
+
+    return link != &ledger->records
+               ? CONTAINER_OF(link, struct ledger_record, in_ledger)
+               : NULL;
+}
+
+const struct ledger_lock *
+ledger_next_hold(const struct ledger *ledger, uint64_t key_hash,
+                 const struct ledger_lock *lock)
+{
+    struct hash_link *link =
+        lock != NULL ? hash_index_next(&lock->by_key)
+                     : hash_index_first(&ledger->by_held_key, key_hash);
+
+    return link != NULL ? CONTAINER_OF(link, struct ledger_lock, by_key) : NULL;
 }

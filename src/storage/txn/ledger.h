@@ -1,5 +1,5 @@
 /*
- * ledger.h - the open transactions of one replica set.
+ * ledger.h - the open transactions and windows of one replica set.
  *
  * Every copy of the set has the same ledger, because only notes in the set's
  * log change it. A note adds or removes one record:
@@ -9,9 +9,10 @@
  *     bytes commands
  *
  *     sets   each: u64 id
- *     keys   each: u16 slot | u64 hash
+ *     keys   each: u16 slot, plus enum ledger_access in a hold | u64 hash
  *
- * README describes the protocol. The caller provides the lock.
+ * README and coord/windows/README describe the protocols. The caller provides
+ * the lock.
  */
 #ifndef STORAGE_TXN_LEDGER_H
 #define STORAGE_TXN_LEDGER_H
@@ -26,6 +27,16 @@ enum ledger_kind {
     LEDGER_REMOVAL,
     LEDGER_PREPARE, /* its keys are locked; `sets` has the one that decides */
     LEDGER_OUTCOME, /* it has committed; `sets` may still have prepares */
+    /* From level 13. The first two are holds: several can have one key. `sets`
+     * has their ordering set, and `copies` is 1 if W exceeds the commit. */
+    LEDGER_PIECE, /* one set's commands of a window */
+    LEDGER_PLACE, /* of a request that waits for older holds */
+    LEDGER_ORDER, /* a window is ordered; `sets` may still have its pieces */
+};
+
+enum ledger_access {
+    LEDGER_READS = 1 << 15, /* it does not write the key */
+    LEDGER_WATCHES = 1 << 14,
 };
 
 enum { LEDGER_SET_BYTES = 8, LEDGER_KEY_BYTES = 10 };
@@ -43,7 +54,8 @@ struct ledger_note {
 
 struct ledger_lock {
     struct hash_link by_key;
-    const struct ledger_record *record;
+    struct ledger_record *record; /* NULL: an earlier lock has its key */
+    bool writes, watches;         /* in a hold */
 };
 
 struct ledger_record {
@@ -52,21 +64,34 @@ struct ledger_record {
     struct chain in_ledger;
     size_t bytes;
     /* Only this copy knows these. */
+    uint64_t serial; /* larger in younger records */
     int64_t since_ms;
     int64_t resolve_ms;    /* not before then; INT64_MAX: that is under way */
     int64_t unanswered_ms; /* of a flush: ASK has failed since then, or 0 */
-    bool is_settled;       /* of an outcome: no prepare is left */
+    int64_t passed_ms;     /* of a hold: Unix time of the last to pass it */
+    bool is_settled; /* of an outcome or order: nothing depends on it now */
+    bool is_running; /* of a piece: a worker executes it */
+    bool is_awaited; /* its order is asked for at once */
     struct ledger_lock locks[];
 };
 
-enum { LEDGER_CLAIMS = 256 };
+enum { LEDGER_CLAIMS = 256, LEDGER_FILTER = 32768 };
+
+/* How many holds have a key with this remainder of its hash. */
+struct ledger_count {
+    _Atomic uint32_t holds, writers;
+};
 
 /* What the ledgers of a node have in common. */
 struct ledger_totals {
-    _Atomic uint32_t records, prepares; /* may be read without the lock */
+    /* The atomic fields may be read without the lock. */
+    _Atomic uint32_t records, prepares, holds;
+    _Atomic uint32_t held_keys;
+    struct ledger_count *_Atomic filter; /* owned; NULL before any hold */
+    uint64_t serial;                     /* of the youngest record */
     size_t bytes;
     uint32_t slot_count;
-    _Atomic uint32_t *locks; /* by slot; may be read without the lock */
+    _Atomic uint32_t *locks; /* by slot: its prepared and watched keys */
     /* For coord/txn/key_locks.c. The bitmaps are of workers. */
     uint64_t waiting_workers;
     _Atomic uint64_t woken_workers;
@@ -79,8 +104,8 @@ struct ledger_totals {
 struct ledger {
     struct ledger_totals *totals;
     struct chain records;
-    struct hash_index by_id, by_key;
-    uint32_t prepares;
+    struct hash_index by_id, by_key, by_held_key;
+    uint32_t prepares, holds;
     size_t bytes;
 };
 
@@ -95,7 +120,7 @@ WARN_UNUSED bool ledger_take(struct ledger *ledger, struct bytes notes,
 /* Write the notes that make an empty ledger equal to this one. */
 void ledger_write(const struct ledger *ledger, struct buf *out);
 
-/* Mark an outcome as settled. Such outcomes come first in an iteration. */
+/* Mark an outcome or order as settled. Those come first in an iteration. */
 void ledger_settle(struct ledger *ledger, struct ledger_record *record);
 /* Write the notes that remove them. */
 void ledger_write_removals(const struct ledger *ledger, struct buf *out);
@@ -106,9 +131,49 @@ struct ledger_record *ledger_find(const struct ledger *ledger,
 /* The prepare that has locked a key. */
 const struct ledger_record *ledger_holder(const struct ledger *ledger,
                                           uint64_t key_hash);
-/* Iterate from NULL. */
+/* Iterate from NULL over the holds of a key, in no particular order. */
+const struct ledger_lock *ledger_next_hold(const struct ledger *ledger,
+                                           uint64_t key_hash,
+                                           const struct ledger_lock *lock);
+/* Iterate from NULL, oldest first or last. */
 struct ledger_record *ledger_next(const struct ledger *ledger,
                                   const struct ledger_record *record);
+struct ledger_record *ledger_previous(const struct ledger *ledger,
+                                      const struct ledger_record *record);
+
+static inline bool
+ledger_is_hold(const struct ledger_note *note)
+{
+    return note->kind == LEDGER_PIECE || note->kind == LEDGER_PLACE;
+}
+
+/* Return false if no hold keeps out a read or write of the key. This needs no
+ * lock. */
+static inline bool
+ledger_may_hold(const struct ledger_totals *totals, uint64_t key_hash,
+                bool is_write)
+{
+    const struct ledger_count *count;
+
+    if (LIKELY(totals->holds == 0)) return false;
+    count = &totals->filter[key_hash % LEDGER_FILTER];
+    return (is_write ? count->holds : count->writers) != 0;
+}
+
+/* Return true if no set of this node has a prepare or hold. */
+static inline bool
+ledger_locks_nothing(const struct ledger_totals *totals)
+{
+    return LIKELY((totals->prepares | totals->holds) == 0);
+}
+
+/* Return the Unix time of a piece, which its head begins with. It never runs at
+ * an earlier one. */
+static inline int64_t
+ledger_piece_ms(const struct ledger_note *note)
+{
+    return note->head.size >= 8 ? (int64_t)bytes_little(note->head.data, 8) : 0;
+}
 
 static inline uint32_t
 ledger_set_count(const struct ledger_note *note)

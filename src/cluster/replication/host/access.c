@@ -37,6 +37,8 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
         .cut_off = view->acting,
         .relay = view->relay,
         .is_waiting = view->outage.is_waiting,
+        .is_without_quorum =
+            view->outage.lacks_quorum && !view->outage.is_waiting,
         .tenure = view->tenure,
         .local = view->local,
     };

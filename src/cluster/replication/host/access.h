@@ -21,6 +21,7 @@ struct set_route {
     uint32_t cut_off;        /* a member that acts, even beside a primary */
     uint32_t relay;          /* see sets_note_relay() */
     bool is_waiting;         /* for a quorum, so nothing is refused yet */
+    bool is_without_quorum;  /* and that wait is over */
     uint64_t tenure;         /* the highest that is known to have begun */
     struct local_set *local; /* NULL if it does not run here */
 };

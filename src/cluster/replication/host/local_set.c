@@ -384,6 +384,7 @@ local_set_free(struct local_set *local)
     end_log(local);
     guard_note_progress(local->sets);
     buf_deinit(&local->idle);
+    buf_deinit(&local->windows.denials);
     buf_deinit(&local->reads);
     mem_free(local->slots);
     mem_free(local);

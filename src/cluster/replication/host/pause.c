@@ -65,7 +65,8 @@ sets_pause(struct sets *sets)
         uint64_t tenure = rset_info(local->log).tenure;
 
         if (local->quiet_tenure == tenure || local->ledger.prepares > 0 ||
-            !is_led(local) || !local_set_may_write(local))
+            local->ledger.holds > 0 || !is_led(local) ||
+            !local_set_may_write(local))
             continue;
         durable_begin(sets);
         local->quiet_tenure = tenure;

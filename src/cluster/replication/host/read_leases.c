@@ -122,6 +122,7 @@ read_leases_publish(struct local_set *local)
         shown->serial += shown->serial & 1;
         shown->id = local->set->id;
     }
+    atomic_store_explicit(&shown->floor, lease.floor, memory_order_release);
     atomic_store_explicit(&shown->commit, lease.commit, memory_order_release);
     atomic_store_explicit(&shown->until_ms, lease.until_ms,
                           memory_order_release);

@@ -68,13 +68,14 @@ read_leases_count(struct shown_lease *lease, uint32_t count)
                               memory_order_relaxed);
 }
 
-/* Return true if the locked slot has all committed writes and no others, and no
- * transaction has prepared a key in it. `now_ms` is from after the read
- * arrived.
- */
+/* Return true if the key's locked slot has all committed writes and no others,
+ * and no transaction or window is about to write the key. `now_ms` is from
+ * after the read arrived. */
 static inline bool
-read_leases_cover(const struct sets *sets, uint32_t slot, int64_t now_ms)
+read_leases_cover(const struct sets *sets, const struct store_key *key,
+                  int64_t now_ms)
 {
+    uint32_t slot = key->slot;
     uint64_t id = sets->ids[slot];
     struct shown_lease *lease = read_leases_of(sets, id);
     uint32_t serial = lease->serial;
@@ -83,6 +84,7 @@ read_leases_cover(const struct sets *sets, uint32_t slot, int64_t now_ms)
     return (serial & 1) && !sets->leases.is_suspended && lease->id == id &&
            now_ms < lease->until_ms &&
            (sets->ledgers.prepares == 0 || sets->ledgers.locks[slot] == 0) &&
+           !ledger_may_hold(&sets->ledgers, key->hash, false) &&
            sets->leases.last_entries[slot] <= lease->commit &&
            lease->serial == serial;
 }

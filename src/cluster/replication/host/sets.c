@@ -144,6 +144,7 @@ sets_free(struct sets *sets)
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
+    mem_free(sets->ledgers.filter);
     mem_free(sets->ids);
     mem_free(sets->primaries);
     mem_free(sets);

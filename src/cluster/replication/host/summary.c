@@ -39,7 +39,9 @@ add_prepares(struct summary_prepares *prepares, const struct local_set *local,
         uint64_t id = ledger_set_at(&record->note, 0);
         const struct ring_set *decider;
 
-        if (record->note.kind != LEDGER_PREPARE) continue;
+        if (record->note.kind != LEDGER_PREPARE &&
+            record->note.kind != LEDGER_PIECE)
+            continue;
         prepares->count++;
         if (sets->time.now_ms < record->since_ms + STUCK_MS ||
             prepares->stuck++ > 0)
@@ -184,7 +186,8 @@ summary_update(struct sets *sets)
 
         if (local != NULL) add_set(summary, local);
     }
-    if (sets->ledgers.prepares > 0)
+    summary->totals.held_keys = sets->ledgers.held_keys;
+    if (!ledger_locks_nothing(&sets->ledgers))
         add_ledgers(sets, &summary->totals.prepares);
     if (sets->status.hint_count > 0) {
         survey_hints(sets);

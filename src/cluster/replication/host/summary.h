@@ -51,6 +51,7 @@ struct summary_prepares {
 
 struct summary_totals {
     struct summary_prepares prepares;
+    uint64_t held_keys;   /* by windows */
     uint32_t dirty_slots; /* for at least one peer */
     uint32_t fed_slots;   /* that this node gets from feeders */
     uint32_t leaderless;  /* slots of this node's sets without a primary */

@@ -41,7 +41,9 @@ transactions_settle(struct sets *sets, uint64_t id, uint64_t transaction)
 
     if (view != NULL && view->local != NULL)
         record = ledger_find(&view->local->ledger, transaction);
-    if (record == NULL || record->note.kind != LEDGER_OUTCOME) return;
+    if (record == NULL || (record->note.kind != LEDGER_OUTCOME &&
+                           record->note.kind != LEDGER_ORDER))
+        return;
     ledger_settle(&view->local->ledger, record);
     if (transactions_are_draining(view->local)) guard_note_due(sets);
 }

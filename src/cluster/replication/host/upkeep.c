@@ -54,17 +54,41 @@ may_drop(void *context, uint32_t slot)
            local->sets->ledgers.locks[slot] == 0;
 }
 
-/* A prepared command runs later, but at its transaction's time. A copy that has
- * left the log keeps its last time, since it hears of no prepare. */
+/* A piece runs at its window's time, when the key may not have expired yet. */
+static bool
+delays_expiry(void *context, uint64_t hash)
+{
+    const struct sets *sets = context;
+
+    return ledger_may_hold(&sets->ledgers, hash, true);
+}
+
+static int64_t
+oldest_piece_ms(const struct ledger *ledger)
+{
+    for (const struct ledger_record *record = NULL;
+         ledger->holds > 0 && (record = ledger_next(ledger, record));) {
+        if (record->note.kind == LEDGER_PIECE)
+            return ledger_piece_ms(&record->note);
+    }
+    return INT64_MAX;
+}
+
+/* A prepared command or a piece runs later, but at an earlier time. A copy that
+ * has left the log keeps its last time, since it hears of neither. */
 static int64_t
 confirmed_ms(void *context, uint32_t slot)
 {
     const struct local_set *local =
         lock_order.is_dropping ? sets_local_of_slot(context, slot) : NULL;
+    int64_t piece_ms;
 
     if (local == NULL || local->sets->ledgers.locks[slot] != 0) return -1;
-    return local->set->member_count > 1 ? local->comparison.confirmed_ms
-                                        : INT64_MAX;
+    piece_ms = oldest_piece_ms(&local->ledger);
+    return local->set->member_count > 1 &&
+                   local->comparison.confirmed_ms < piece_ms
+               ? local->comparison.confirmed_ms
+               : piece_ms;
 }
 
 struct local_set *
@@ -211,6 +235,7 @@ sets_upkeep_attach(struct sets *sets)
                                        .visited = note_visited,
                                        .logging = begin_logging,
                                        .may_drop = may_drop,
+                                       .delays_expiry = delays_expiry,
                                        .confirmed_ms = confirmed_ms,
                                        .dropped = note_dropped,
                                        .end = end_dropping,

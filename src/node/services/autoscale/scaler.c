@@ -67,8 +67,9 @@ own_flags(const struct ring *ring)
 
     if (atomic_load(&ring_view(ring)->unsettled) == 0) flags |= FLAG_SYNCED;
     if (ring_reports_full_log(ring)) flags |= FLAG_LOG_REFUSES;
-    if (settings_int(settings, SETTING_MULTI_KEY_ISOLATION) ||
-        settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT)
+    if (!cmd_has_level(ring_shared(ring), FEATURE_LEVEL_13) &&
+        (settings_int(settings, SETTING_MULTI_KEY_ISOLATION) ||
+         settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT))
         flags |= FLAG_WANTS_ONE_LOG;
     if (node_effects(ring_node(ring))->hook_start == NULL) return flags;
     if (!settings_is_default(settings, SETTING_SCALE_OUT_COMMAND))

@@ -482,7 +482,7 @@ run_settings(struct cmd_call *call, struct backup *backup)
     for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++)
         count += put_options(call->reply, &prefixes->rules[i]);
     for (size_t i = 0; i < ARRAY_LEN(saved); i++) {
-        if (settings_is_derived(settings, saved[i]) ||
+        if (!settings_is_set(settings, saved[i]) ||
             settings_is_default(settings, saved[i]))
             continue;
         value.used = 0;

@@ -3,6 +3,10 @@
  * or in a ring several, if the keys are in several slots (listings.h). Those of
  * a stream command are under way together, in waves.
  *
+ * From level 13, a pass takes effect at one instant. A wave goes in one window.
+ * A pop takes only from the keys of its first attempt. If it sees something in
+ * a later one, a transaction over all its keys takes it.
+ *
  *     start --> TAKING ---- a reply or an error ----> the client is answered
  *                |  ^ ^                                    ^
  *        nothing |  | +------ ready ------+                | timeout,
@@ -23,6 +27,7 @@
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "coord/queue/disconnect.h"
+#include "coord/queue/order_rule.h"
 #include "node/services/blocked/renewals.h"
 #include "node/services/blocked/state.h"
 #include "node/services/blocked/stream_replies.h"
@@ -44,7 +49,9 @@ enum ending { END_NONE, END_TIMEOUT, END_ERROR };
 
 struct pass {
     enum step step;
-    bool is_split;            /* else one attempt has all keys */
+    bool is_split; /* else one attempt has all keys */
+    bool is_exact;
+    bool is_whole;            /* that attempt is a transaction */
     uint32_t untried, oldest; /* no earlier key is untried, or asked */
     uint32_t sent; /* attempts whose replies come through the router */
     bool is_watching, has_more; /* see listings.h */
@@ -287,6 +294,35 @@ may_attempt(const struct worker *worker)
            (ring == NULL || ring_is_running(ring));
 }
 
+/* Such a pass reads no entry. In a window, it could fix `$` so late that it
+ * misses an entry that was sent after it. */
+static bool
+only_fixes_ids(const struct saved_call *command)
+{
+    const struct bytes *ids =
+        &command->args[command->first_key + command->key_count];
+
+    for (uint32_t i = 0; command->has_ids && i < command->key_count; i++) {
+        if (!bytes_equal(ids[i], BYTES_LIT("$"))) return false;
+    }
+    return command->has_ids;
+}
+
+/* A window or a transaction needs every quorum. */
+static bool
+may_be_exact(const struct blocked *blocked)
+{
+    const struct sets *sets = ring_sets(worker_ring(blocked->worker));
+
+    for (uint32_t i = 0; i < blocked->command.key_count; i++) {
+        if (!sets_is_ordered(sets, blocked->listings[i].slot)) return false;
+    }
+    return cmd_has_level(worker_shared(blocked->worker), FEATURE_LEVEL_13) &&
+           !only_fixes_ids(&blocked->command) &&
+           order_rule_is_chain(worker_coord(blocked->worker),
+                               &blocked->session->client);
+}
+
 static void
 begin_pass(struct blocked *blocked, enum step step)
 {
@@ -297,6 +333,7 @@ begin_pass(struct blocked *blocked, enum step step)
     blocked->pass =
         (struct pass){.step = step,
                       .is_split = is_split,
+                      .is_exact = is_split && may_be_exact(blocked),
                       .began_ms = worker_env(blocked->worker)->now_ms,
                       .rest_ms = PROBE_MS};
     blocked->is_woken = false;
@@ -335,6 +372,13 @@ begin_first_pass(struct blocked *blocked)
     }
 }
 
+static bool
+is_unlisted(const struct blocked *blocked)
+{
+    return blocked->pass.step == TAKING &&
+           (blocked->pass.is_whole || is_spanning_move(blocked));
+}
+
 static void
 set_timer(struct blocked *blocked, int64_t due_ms)
 {
@@ -368,6 +412,28 @@ finish_gathered(struct blocked *blocked, struct reply *reply)
     finish(blocked, reply, start);
 }
 
+static void
+begin_whole_pass(struct blocked *blocked)
+{
+    blocked->pass = (struct pass){.step = TAKING,
+                                  .is_whole = true,
+                                  .began_ms = blocked->pass.began_ms,
+                                  .rest_ms = PROBE_MS};
+}
+
+/* An element may have moved to a key that the pass had seen. That wakes the
+ * client, but a short timeout can come first. */
+static bool
+must_confirm_empty(const struct blocked *blocked)
+{
+    return blocked->pass.is_exact && blocked->pass.step == TAKING &&
+           !blocked->command.has_ids && !is_retry(blocked) &&
+           !blocked->pass.has_failed &&
+           blocked->deadline_ms - worker_env(blocked->worker)->now_ms <
+               PROBE_MS / 2 &&
+           needs_several_attempts(blocked);
+}
+
 /* Return true if another pass has begun. */
 static bool
 end_pass(struct blocked *blocked, struct reply *reply)
@@ -379,13 +445,16 @@ end_pass(struct blocked *blocked, struct reply *reply)
         finish_gathered(blocked, reply);
     } else if (is_over(blocked) || (!is_probe && blocked->deadline_ms == 0)) {
         finish_empty(blocked, reply);
+    } else if (must_confirm_empty(blocked)) {
+        begin_whole_pass(blocked);
+        return true;
     } else if (is_probe && pass->is_ready && !is_paused(blocked)) {
         begin_pass(blocked, TAKING);
         return true;
     } else if (pass->has_failed || pass->is_ready) {
         park(blocked, SOON_MS);
-    } else if (blocked->is_woken || (!is_probe && is_spanning_move(blocked))) {
-        park(blocked, 0); /* the move still has to register */
+    } else if (blocked->is_woken || is_unlisted(blocked)) {
+        park(blocked, 0); /* it still has to register */
     } else {
         park(blocked, pass->rest_ms);
     }
@@ -393,12 +462,6 @@ end_pass(struct blocked *blocked, struct reply *reply)
 }
 
 /* ---- attempts ---- */
-
-static bool
-is_unlisted(const struct blocked *blocked)
-{
-    return blocked->pass.step == TAKING && is_spanning_move(blocked);
-}
 
 /* An empty group stands for all keys. Return false without memory. */
 static bool
@@ -509,6 +572,16 @@ absorb(struct blocked *blocked, const struct listing_group *group,
     return true;
 }
 
+/* Return true if a key of an earlier attempt may have been filled meanwhile. */
+static bool
+only_watches(const struct blocked *blocked)
+{
+    const struct pass *pass = &blocked->pass;
+
+    return pass->is_exact && pass->step == TAKING && pass->untried > 0 &&
+           !blocked->command.has_ids;
+}
+
 /* Choose the keys of the next attempt, and return its `takes`. */
 static uint8_t
 choose_keys(struct blocked *blocked, struct listing_group *group)
@@ -525,9 +598,9 @@ choose_keys(struct blocked *blocked, struct listing_group *group)
         ring_sets(worker_ring(blocked->worker)),
         pass->step == TAKING && !blocked->command.has_ids);
     listings_group(blocked->listings, pass->untried, group);
-    pass->is_watching = takes > 0;
+    pass->is_watching = takes > 0 || only_watches(blocked);
     pass->has_more = false;
-    return takes;
+    return only_watches(blocked) ? 0 : takes;
 }
 
 enum sending { ANSWERED, SENT, FETCHING };
@@ -543,7 +616,8 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
     struct attempt attempt = {
         .flags = (uint8_t)((is_retry(blocked) ? ATTEMPT_RETRY : 0) |
                            (blocked->pass.step == PROBING ? ATTEMPT_PROBE : 0) |
-                           (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0)),
+                           (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0) |
+                           (only_watches(blocked) ? ATTEMPT_WATCHES : 0)),
         .id = id_of(blocked->worker, blocked->serial),
         .ticket = blocked->listings[blocked->pass.untried].ticket,
         .takes = choose_keys(blocked, group),
@@ -572,7 +646,11 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
         if (result == CMD_FETCHING) return FETCHING;
     }
     client->flags &= ~silent; /* or the router would drop the reply */
+    client->is_bundling = blocked->pass.is_exact && command->has_ids &&
+                          blocked->pass.step == TAKING &&
+                          group->count < command->key_count;
     env->coordinator->run(env->coordinator->self, &call, false);
+    client->is_bundling = false;
     client->flags |= was_silent;
     return client->op_count > blocked->pass.sent ? SENT : ANSWERED;
 }
@@ -675,6 +753,10 @@ end_wave(struct blocked *blocked, struct reply *reply)
     } else if (blocked->pass.must_regroup && !is_over(blocked)) {
         regroup(blocked);
         return !blocked->pass.is_split || has_untried(blocked);
+    } else if (blocked->pass.is_exact && blocked->pass.has_more &&
+               !is_over(blocked)) {
+        begin_whole_pass(blocked);
+        return true;
     } else {
         return (!is_over(blocked) && has_untried(blocked)) ||
                end_pass(blocked, reply);

@@ -1,6 +1,7 @@
 #include "redis/command/txn/span.h"
 
 #include "base/number.h"
+#include "redis/command/attempt.h"
 
 /* Return the positive number of the call's last option, or 0. */
 static uint64_t
@@ -19,8 +20,13 @@ struct key_use
 span_key_use(const struct cmd_call *call, uint32_t at)
 {
     struct key_use use = {.is_written = (call->spec->flags & CMD_WRITE) != 0};
+    const struct cmd_spec *spec = call->spec;
 
-    switch (call->spec->span) {
+    if (spec->flags & CMD_ATTEMPT)
+        spec = cmd_find(call->args + ATTEMPT_PREFIX_ARGS,
+                        call->arg_count - ATTEMPT_PREFIX_ARGS);
+    if (spec == NULL) return use;
+    switch (spec->span) {
     case CMD_SPAN_EACH:
     case CMD_SPAN_WHOLE: break;
     case CMD_SPAN_SELECT_FIRST:

@@ -526,6 +526,7 @@ send_output(struct loop *loop, bool may_hold, bool has_left_events)
  * comes first, then one for the clients; and what links have to send waits from
  * one to the other. That makes few large batches for other nodes out of many
  * small ones. Output that has already waited for a long turn is not held.
+ * Nodes that read from each other would wait in turn, so they hold nothing.
  *
  * Output does not wait for the tick, unless a whole tick was missed: at the
  * start or after a stall, the node must catch up before it acts.
@@ -534,7 +535,9 @@ void
 turn_serve(struct loop *loop, struct epoll_event *events, int count)
 {
     bool is_shared = loop->inbox.waits_in != &loop->own;
-    bool may_hold = loop->peers != NULL && !loop->is_held;
+    bool may_gather =
+        loop->peers != NULL && !worker_mostly_forwards(loop->worker);
+    bool may_hold = may_gather && !loop->is_held;
     int served = 0;
 
     for (int i = 0; i < count; i++)
@@ -544,7 +547,7 @@ turn_serve(struct loop *loop, struct epoll_event *events, int count)
     if (loop->has_failed_peers) peer_close_failed(loop);
     empty_inbox(loop);
     if (may_hold) served = serve_peers(loop, events, count);
-    if (served == 0 && count > 1 && loop->peers != NULL && !is_shared) {
+    if (served == 0 && count > 1 && may_gather && !is_shared) {
         serve_with_late(loop, events, count);
     } else if (served == 0) {
         serve_all(loop, events, count);

@@ -33,21 +33,33 @@ brings_nothing(const struct sets *sets, const struct cell *cell,
     return is_same;
 }
 
+/* A piece stamps its writes from its time on, and they must meet the key as it
+ * was then. */
+static bool
+is_in_way(const struct local_set *local, const struct cell *cell,
+          struct stamp since)
+{
+    const struct ledger_record *holder =
+        ledger_holder(&local->ledger, cell->key.hash);
+    struct branch_head head;
+
+    if (cell->record.kind == RECORD_FLOOR) return false;
+    if (holder == NULL)
+        return ledger_next_hold(&local->ledger, cell->key.hash, NULL) != NULL &&
+               !brings_nothing(local->sets, cell, since);
+    return branch_read_head(holder->note.head, &head) &&
+           !head.limits.has_old_rules &&
+           (cell->record.stamp.bits > head.fence ||
+            !brings_nothing(local->sets, cell, since));
+}
+
 bool
 locked_cells_refuse(struct local_set *local, const struct cell *cell,
                     struct stamp since)
 {
-    const struct ledger_record *holder =
-        ledger_holder(&local->ledger, cell->key.hash);
     struct sets *sets = local->sets;
-    struct branch_head head;
 
-    if (holder == NULL || cell->record.kind == RECORD_FLOOR ||
-        !branch_read_head(holder->note.head, &head) ||
-        head.limits.has_old_rules ||
-        (cell->record.stamp.bits <= head.fence &&
-         brings_nothing(sets, cell, since)))
-        return false;
+    if (!is_in_way(local, cell, since)) return false;
     sets->ledgers.claims[cell->key.hash % LEDGER_CLAIMS] =
         (struct ledger_claim){cell->key.hash,
                               sets->time.now_ms + 2L * LOCKED_CELLS_RETRY_MS};

@@ -261,6 +261,7 @@ admin_reset(struct cmd_call *call)
     client->db = 0;
     client->proto = 2;
     client->quorum = (struct quorum){0};
+    client->is_unordered = false;
     client->moves.mode = MOVES_OFF;
     client->view = VIEW_DEFAULT;
     call->reply->proto = 2;

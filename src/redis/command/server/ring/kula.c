@@ -355,6 +355,19 @@ enum {
     READS = CMD_ADMIN | CMD_READONLY | CMD_STALE | CMD_NO_MULTI,
 };
 
+static void
+order_command(struct cmd_call *call)
+{
+    bool is_none = cmd_arg_is(call, 1, "none");
+
+    if (!is_none && !cmd_arg_is(call, 1, "default")) {
+        admin_syntax_error(call);
+        return;
+    }
+    call->client->is_unordered = is_none;
+    reply_ok(call->reply);
+}
+
 /* clang-format off */
 const struct cmd_spec cmd_kula_table[] = {
     {.name = "kula.database", .group = "server",
@@ -395,6 +408,14 @@ const struct cmd_spec cmd_kula_table[] = {
      .since = "0.1.0", .complexity = "O(N), N prefixes",
      .summary = "Quorums, conflict policy, packing of keys that begin alike.",
      .syntax = "subcommand [prefix] [name value ...]"},
+    {.name = "kula.order", .group = "connection",
+     .args_min = 2, .args_max = 2,
+     .flags = CMD_LOADING | CMD_STALE | CMD_FAST | CMD_NO_MULTI | CMD_NOSCRIPT,
+     .run = order_command, .acl = "fast connection",
+     .level = FEATURE_LEVEL_13,
+     .since = "2.0.0", .complexity = "O(1)",
+     .summary = "Whether this connection's commands may pass each other.",
+     .syntax = "<NONE | DEFAULT>"},
     {.name = "kula.quorum", .group = "connection",
      .args_min = 1, .args_max = CMD_ARGS_ANY,
      .flags = CMD_LOADING | CMD_STALE | CMD_FAST | CMD_NO_MULTI,

@@ -1,0 +1,276 @@
+#include "coord/windows/passage.h"
+
+#include "base/hash.h"
+#include "cluster/replication/host/durable.h"
+#include "cluster/replication/host/pause.h"
+#include "cluster/replication/host/transactions.h"
+#include "coord/quorum.h"
+
+/* A waiting request renews its place at each attempt. No rule depends on this
+ * time: one that has lost its place waits for all holds again. */
+enum { PLACE_MS = 100 };
+
+static inline bool
+conflicts(const struct ledger_lock *lock, const struct cmd_call *call)
+{
+    return lock->writes || (call->spec->flags & CMD_WRITE);
+}
+
+static const struct ledger_record *
+older(const struct ledger_record *one, const struct ledger_record *other)
+{
+    return one == NULL || other->serial < one->serial ? other : one;
+}
+
+const struct ledger_record *
+passage_conflict(const struct local_set *local, const struct cmd_call *call)
+{
+    const struct ledger_record *oldest = NULL;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; local->ledger.holds > 0 && i < count; i++) {
+        for (const struct ledger_lock *lock = NULL;
+             (lock = ledger_next_hold(&local->ledger, keys[i].hash, lock));) {
+            if (conflicts(lock, call)) oldest = older(oldest, lock->record);
+        }
+    }
+    return oldest;
+}
+
+/* ---- Who may pass ---- */
+
+/* Where an op stands among the holds. */
+struct standing {
+    uint64_t found;                    /* UINT64_MAX: it passes none */
+    const struct ledger_record *place; /* NULL: it has none */
+};
+
+static bool
+can_queue(const struct op *op, const struct local_set *local)
+{
+    return !op_is_batch(op) && !op_is_branch(op) &&
+           rset_held_tenure(local->log) != 0;
+}
+
+static struct standing
+standing_of(const struct op *op, const struct local_set *local,
+            const struct cmd_call *call)
+{
+    const struct passage *passage = &op->passage;
+    struct standing standing = {UINT64_MAX, NULL};
+    uint32_t count;
+
+    (void)cmd_located_keys(call, &count);
+    if (!can_queue(op, local) ||
+        passage->tenure != rset_held_tenure(local->log))
+        return standing;
+    if (passage->place != 0)
+        standing.place = ledger_find(&local->ledger, passage->place);
+    if (standing.place != NULL) {
+        standing.found = standing.place->serial;
+    } else if (count == 1 && passage->place == 0) {
+        standing.found = passage->found;
+    }
+    return standing;
+}
+
+/* The op takes effect before the hold's window, which may be in the past. So
+ * nobody must have seen the op's keys since then. A piece that only reads a key
+ * does not ensure that, and neither does a piece with another ordering set. */
+static bool
+is_younger(struct standing standing, const struct ledger_lock *lock,
+           const struct cmd_call *call)
+{
+    const struct ledger_record *hold = lock->record, *place = standing.place;
+    bool writes = (call->spec->flags & CMD_WRITE) != 0;
+
+    if (hold == place) return true;
+    if (hold->serial <= standing.found || (writes && lock->watches))
+        return false;
+    if (place == NULL) return lock->writes;
+    return hold->note.kind == LEDGER_PLACE ||
+           passage_are_compatible(&hold->note, ledger_set_at(&place->note, 0),
+                                  place->note.copies);
+}
+
+/* Nobody knows if such a piece will run. A command that would run without a
+ * quorum does not wait for that either. */
+static NOINLINE bool
+is_passed_in_outage(const struct coord *coord, const struct op *op,
+                    const struct ledger_record *hold,
+                    const struct cmd_call *call)
+{
+    struct set_route route;
+    struct impact_quorums needs;
+
+    if (op_is_batch(op) || op_is_branch(op) ||
+        !sets_route(coord->ordered.sets, ledger_set_at(&hold->note, 0),
+                    &route) ||
+        !route.is_without_quorum)
+        return false;
+    needs = quorum_needs(coord, call);
+    return !needs.is_strict && !needs.is_per_datacenter &&
+           !op_is_watching(call);
+}
+
+/* With `exec`, note what passing means for the execution. */
+static const struct ledger_record *
+find_obstacle(const struct coord *coord, const struct op *op,
+              const struct local_set *local, const struct cmd_call *call,
+              struct execution *exec)
+{
+    struct standing standing = standing_of(op, local, call);
+    const struct ledger_record *oldest = NULL;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; local->ledger.holds > 0 && i < count; i++) {
+        for (const struct ledger_lock *lock = NULL;
+             (lock = ledger_next_hold(&local->ledger, keys[i].hash, lock));) {
+            struct ledger_record *hold = lock->record;
+
+            if (!conflicts(lock, call) || hold == standing.place) continue;
+            /* A piece takes a provisional stamp for that of a later write. */
+            if (is_younger(standing, lock, call) &&
+                !(op->set.has_standins && hold->note.kind == LEDGER_PIECE &&
+                  hold->note.copies == 0)) {
+                if (exec != NULL) hold->passed_ms = call->wall_ms;
+            } else if (is_passed_in_outage(coord, op, hold, call)) {
+                if (exec != NULL) exec->is_after_holds = true;
+            } else {
+                oldest = older(oldest, hold);
+            }
+            if (exec != NULL) exec->has_passed = true;
+        }
+    }
+    return oldest;
+}
+
+const struct ledger_record *
+passage_obstacle(const struct coord *coord, const struct op *op,
+                 const struct local_set *local, const struct cmd_call *call)
+{
+    return find_obstacle(coord, op, local, call, NULL);
+}
+
+bool
+passage_allows(struct execution *exec, const struct cmd_call *call)
+{
+    return find_obstacle(exec->coord, exec->op, exec->local, call, exec) ==
+           NULL;
+}
+
+/* ---- Places ---- */
+
+/* Return true if the call needs a place, and find the ordering set of the holds
+ * on its keys. If they differ it is 0, which keeps all new pieces out. */
+static bool
+needs_place(const struct local_set *local, const struct cmd_call *call,
+            uint64_t *orderer, uint8_t *is_wide)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    bool is_needed = count > 1, is_first = true;
+
+    for (uint32_t i = 0; i < count; i++) {
+        for (const struct ledger_lock *lock = NULL;
+             (lock = ledger_next_hold(&local->ledger, keys[i].hash, lock));) {
+            const struct ledger_note *hold = &lock->record->note;
+
+            is_needed |= !lock->writes && conflicts(lock, call);
+            if (is_first) {
+                *orderer = ledger_set_at(hold, 0);
+                *is_wide = hold->copies;
+            } else if (!passage_are_compatible(hold, *orderer, *is_wide)) {
+                *orderer = 0;
+            }
+            is_first = false;
+        }
+    }
+    return is_needed;
+}
+
+static void
+append_note(struct local_set *local, const struct ledger_note *note)
+{
+    const struct bytes nothing = bytes_of(NULL, 0);
+    struct buf notes = {0};
+
+    ledger_note_write(&notes, note);
+    durable_begin(local->sets);
+    (void)local_set_append_notes(local, NULL, nothing, nothing,
+                                 buf_bytes(&notes));
+    buf_deinit(&notes);
+}
+
+/* A set that is about to be empty takes no new holds, so none can starve it. */
+static bool
+takes_places(const struct local_set *local)
+{
+    return local_set_may_write(local) && !transactions_are_draining(local) &&
+           !sets_are_paused(local->sets) && !local_set_lacks_space(local) &&
+           local->sets->time.now_ms >= local->flush_ms &&
+           ledger_holder(&local->ledger, FLUSH_LOCK_HASH) == NULL;
+}
+
+static void
+take_place(struct coord *coord, struct op *op, struct local_set *local,
+           const struct cmd_call *call)
+{
+    struct ledger_note note = {.kind = LEDGER_PLACE};
+    struct buf *fields = &coord->windows.fields;
+    uint32_t access = call->spec->flags & CMD_WRITE ? 0 : LEDGER_READS, count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    uint64_t orderer = 0;
+
+    if (!needs_place(local, call, &orderer, &note.copies) ||
+        !takes_places(local))
+        return;
+    fields->used = 0;
+    wire_put_u64(fields, orderer);
+    for (uint32_t i = 0; i < count; i++)
+        ledger_key_write(fields, keys[i].slot | access, keys[i].hash);
+    note.transaction = op->passage.place =
+        hash_mix(op->passage.tenure, local->sets->ledgers.serial) | UINT64_C(1)
+                                                                        << 63;
+    note.sets = bytes_of(fields->data, LEDGER_SET_BYTES);
+    note.keys = buf_rest(fields, LEDGER_SET_BYTES);
+    append_note(local, &note);
+}
+
+bool
+passage_wait(struct coord *coord, struct op *op, struct local_set *local,
+             const struct cmd_call *call, const struct ledger_record *obstacle)
+{
+    struct passage *passage = &op->passage;
+    uint64_t tenure = rset_held_tenure(local->log);
+    struct ledger_record *place;
+
+    if (!can_queue(op, local)) return call->lease_owner == 0;
+    if (passage->tenure != tenure ||
+        (passage->place != 0 &&
+         ledger_find(&local->ledger, passage->place) == NULL))
+        *passage = (struct passage){tenure, local->sets->ledgers.serial, 0};
+    if (passage->place == 0) take_place(coord, op, local, call);
+    if (passage->place == 0) return obstacle->serial <= passage->found;
+    place = ledger_find(&local->ledger, passage->place);
+    place->resolve_ms = coord_now(coord) + PLACE_MS;
+    return obstacle->serial < place->serial;
+}
+
+void
+passage_remove_place(struct local_set *local, uint64_t id)
+{
+    append_note(local, &(struct ledger_note){.kind = LEDGER_REMOVAL,
+                                             .transaction = id});
+}
+
+void
+passage_leave(struct op *op, struct local_set *local)
+{
+    if (local != NULL && local_set_may_write(local) &&
+        ledger_find(&local->ledger, op->passage.place) != NULL)
+        passage_remove_place(local, op->passage.place);
+    op->passage = (struct passage){0};
+}

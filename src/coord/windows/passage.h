@@ -1,0 +1,45 @@
+/*
+ * passage.h - let commands outside windows use keys that are always held.
+ *
+ * Windows never exclude each other, so a hot key may have no moment without a
+ * hold. A request therefore waits only for the holds that it found, and takes
+ * effect just before the younger ones (README, rules 9 and 10).
+ *
+ * All functions need the sets' lock.
+ */
+#ifndef COORD_WINDOWS_PASSAGE_H
+#define COORD_WINDOWS_PASSAGE_H
+
+#include "cluster/replication/host/access.h"
+#include "coord/state.h"
+
+/* Return the oldest hold that conflicts with a located call, or NULL. */
+const struct ledger_record *passage_conflict(const struct local_set *local,
+                                             const struct cmd_call *call);
+/* The same without the holds that the op may pass. */
+const struct ledger_record *passage_obstacle(const struct coord *coord,
+                                             const struct op *op,
+                                             const struct local_set *local,
+                                             const struct cmd_call *call);
+/* Return true if the call may execute now. Its slots are locked. */
+bool passage_allows(struct execution *exec, const struct cmd_call *call);
+
+/* The call has met a hold, and will try again. Return false if it cannot expect
+ * to pass that one, so it must claim its keys instead. */
+bool passage_wait(struct coord *coord, struct op *op, struct local_set *local,
+                  const struct cmd_call *call,
+                  const struct ledger_record *obstacle);
+/* The op has executed, and has a place. `local` may be NULL. */
+void passage_leave(struct op *op, struct local_set *local);
+/* Remove a place. The primary may write. */
+void passage_remove_place(struct local_set *local, uint64_t id);
+
+/* Return true if two holds may have one key. */
+static inline bool
+passage_are_compatible(const struct ledger_note *hold, uint64_t orderer,
+                       bool is_wide)
+{
+    return ledger_set_at(hold, 0) == orderer && hold->copies == is_wide;
+}
+
+#endif

@@ -1,0 +1,42 @@
+/*
+ * state.h - what this folder adds to a coordinator and to an operation.
+ */
+#ifndef COORD_WINDOWS_STATE_H
+#define COORD_WINDOWS_STATE_H
+
+#include "base/buf.h"
+#include "base/chain.h"
+#include "coord/windows/format.h"
+
+/* Of a request that has met holds at its primary: passage.h. */
+struct passage {
+    uint64_t tenure; /* in which it met them; 0: it has not */
+    uint64_t found;  /* the serial of the ledger's youngest record then */
+    uint64_t place;  /* the id of its own record, or 0 */
+};
+
+struct windows {
+    /* window.c and steps.c */
+    struct chain all;    /* struct window, oldest first */
+    struct chain unsent; /* those that still take commands */
+    uint64_t serial;
+    size_t sent_bytes; /* of the pieces that are under way */
+    uint32_t pacing;   /* sent windows that a new one waits for */
+    int64_t hold_us;   /* how long HOLD takes, on average */
+    int64_t due_ms;    /* when some window has a step to take */
+
+    /* recovery.c */
+    int64_t sweep_ms;
+    struct buf answers; /* each: bytes of its arguments | bytes reply */
+
+    struct window_head head; /* of the request that serve.c has */
+
+    /* The piece that was last located. */
+    struct buf commands; /* struct piece_command */
+    struct buf args;     /* struct bytes */
+
+    /* Buffers that each request refills. */
+    struct buf notes, fields, early;
+};
+
+#endif

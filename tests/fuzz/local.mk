@@ -46,6 +46,18 @@ tests_fuzz_fuzz_reads_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_reads_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_window
+tests_fuzz_replay_window_SOURCES = tests/fuzz/fuzz_window.c tests/fuzz/replay.c
+tests_fuzz_replay_window_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_window_LDADD = $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_window
+tests_fuzz_fuzz_window_SOURCES = tests/fuzz/fuzz_window.c
+tests_fuzz_fuzz_window_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_window_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_window_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_view
 tests_fuzz_replay_view_SOURCES = tests/fuzz/fuzz_view.c tests/fuzz/replay.c
 tests_fuzz_replay_view_CPPFLAGS = $(TEST_CPPFLAGS)

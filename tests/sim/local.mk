@@ -269,9 +269,18 @@ unsanitized_programs += tests/sim/chain_swarm
 tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \
 	tests/sim/swarms/chain_clients.c \
 	tests/sim/swarms/chain_history.c \
-	tests/sim/ordered_world.c
+	tests/sim/ordered_disk.c tests/sim/ordered_world.c
 tests_sim_chain_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_chain_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/exact_swarm
+tests_sim_exact_swarm_SOURCES = tests/sim/swarms/exact_swarm.c \
+	tests/sim/swarms/exact_check.c tests/sim/swarms/exact_clients.c \
+	tests/sim/swarms/exact_graph.c tests/sim/swarms/exact_history.c \
+	tests/sim/swarms/exact_requests.c \
+	tests/sim/ordered_disk.c tests/sim/ordered_faults.c \
+	tests/sim/ordered_world.c
+tests_sim_exact_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_exact_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/clock_swarm
 tests_sim_clock_swarm_SOURCES = tests/sim/swarms/clock_swarm.c \
 	tests/sim/ordered_world.c

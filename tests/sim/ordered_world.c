@@ -26,15 +26,11 @@ ordered_level(const struct ordered_world *world, uint32_t node)
     return feature_level(sim_node(world->sim, node)->ring);
 }
 
-/* Only a node's first run founds a ring at the highest level. If that is
- * denied, the ring raises itself to the floor. */
 static void
 found_at_level(struct ordered_world *world, uint32_t started)
 {
     struct sim *sim = world->sim;
 
-    for (uint32_t i = 0; i < started; i++)
-        sim_node(sim, i)->ring->is_first_run = false;
     (void)ordered_settle(world);
     (void)sim_run_for(sim, GOSSIP_MS);
     for (uint32_t i = 0; i < started; i++) {
@@ -49,6 +45,7 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
               uint32_t started, bool is_noisy)
 {
     world->ring.started = world->ring.seeds = started;
+    world->ring.has_level_12 = world->level != 0;
     world->members = (1U << started) - 1;
     world->is_noisy = is_noisy;
     world->sim =

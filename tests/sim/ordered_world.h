@@ -66,6 +66,12 @@ void ordered_crash(struct ordered_world *world);
 /* All nodes lose power, if possible in a handover, and start again. */
 void ordered_cut_power(struct ordered_world *world);
 
+/* ordered_disk.c; without a commit log, these do nothing. */
+/* Give a node that has just started a disk tier. */
+void ordered_attach_disk(const struct ordered_world *world, uint32_t node);
+/* Move the key's value to disk at most nodes. Return at how many. */
+uint32_t ordered_spill(const struct ordered_world *world, struct bytes name);
+
 /* ordered_clients.c */
 void ordered_clients_start(struct ordered_world *world);
 /* Stop the clients, and check the final counters and the queue. */

@@ -59,6 +59,7 @@ struct sim_ring {
     bool only_home_votes;
     bool derives_weights; /* from the settings, as a server; else they are 1 */
     bool frees_numbers;   /* after every removal, and not only beyond 256 */
+    bool has_level_12;    /* as a ring that has been upgraded and not raised */
 };
 
 /* Every node keeps a log. */

@@ -459,6 +459,10 @@ sim_start(struct sim *sim, uint32_t index)
     }
     if (sim->net != NULL && sim->config.ring->lean_least > 0)
         node->node->ring->view->lean_least = sim->config.ring->lean_least;
+    /* Only a node's first run founds a ring at the highest level. If that is
+     * denied, the ring raises itself to the floor. */
+    if (sim->net != NULL && sim->config.ring->has_level_12 && sim->events == 0)
+        node->node->ring->is_first_run = false;
     node_await_ceiling(node->node, sim->now_ms, config.store.wall_ms);
     log_node_start(sim, index);
     for (worker = 0; worker < sim->config.workers; worker++) {

@@ -77,15 +77,16 @@ class Node(servers.Server):
 
 
 @contextlib.contextmanager
-def lasting_ring(folder, count, *options):
+def lasting_ring(folder, count, *options, relay=False):
     """Yield an unstarted Ring, for a fixture that outlives one test."""
     ring = Ring(lambda *more: Node(folder / f"node{len(ring)}", more), options,
-                relay=False)
+                relay)
     ring.add(count)
     try:
         yield ring
     finally:
         for node in ring:
             node.close()
+        ring.close()
     for node in ring:
         assert not CRASH.search(node.log()), node.log()

@@ -9,11 +9,13 @@ import signal
 import subprocess
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import pytest
 import redis
 
+from divided import await_no_holds, in_zones, ordering_primary
 from harness import SERVER, TIMEOUT, TOP, lasting_ring, pairs, run, wait_for
 
 APPS = TOP / "redis-compat/apps"
@@ -205,19 +207,20 @@ STEADY = {"bullmq": ("steady-bullmq.js", "npm"),
           "rq": ("steady_python.py rq", "python3-rq")}
 
 
+def await_runs(client, processes):
+    for name, process in processes.items():
+        before = client.hlen(f"runs:{name}")
+        wait_for(lambda: client.hlen(f"runs:{name}") > before + 3
+                 or process.poll() is not None, name)
+        assert process.poll() is None, name
+
+
 @FULL
 def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
     for _, package in STEADY.values():
         require(package)
     ring = start_ring(5)
     client = ring[0].client()
-
-    def await_jobs():
-        for name, process in processes.items():
-            before = client.hlen(f"runs:{name}")
-            wait_for(lambda: client.hlen(f"runs:{name}") > before + 3
-                     or process.poll() is not None, name)
-            assert process.poll() is None, name
 
     def quiet_subscribers():
         """Return the ids of the workers' subscribers: Celery's for control
@@ -230,6 +233,7 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
         processes = {
             name: stack.enter_context(application(command, ring[:2], 0, 20))
             for name, (command, _) in STEADY.items()}
+        await_jobs = functools.partial(await_runs, client, processes)
         await_jobs()
         wait_for(lambda: len(quiet_subscribers()) >= 3)
         subscribers = quiet_subscribers()
@@ -247,6 +251,46 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
             ring.wait_healthy()
             assert subscribers <= quiet_subscribers()
         client.set("stop", 1)
+
+
+@FULL
+def test_job_queues_lose_no_job_while_six_nodes_fail_and_grow(make_ring):
+    """Each program fails unless every job has run exactly once."""
+    queues = {name: STEADY[name] for name in ("bullmq", "sidekiq", "celery")}
+    for _, package in queues.values():
+        require(package)
+    ring = in_zones(make_ring(6)).start()
+    orderer = ordering_primary(ring)
+    served = [node for node in ring if node is not orderer][:2]
+    client = served[0].client()
+
+    with contextlib.ExitStack() as stack:
+        processes = {
+            name: stack.enter_context(application(command, served, 0, 20))
+            for name, (command, _) in queues.items()}
+        await_jobs = functools.partial(await_runs, client, processes)
+        await_jobs()
+        for node in ring:
+            if node in served:
+                continue
+            node.pause()
+            await_jobs()
+            node.resume()
+            ring.wait_healthy()
+            node.kill()
+            await_jobs()
+            ring.start()
+        ring.add()
+        ring.start()
+        await_jobs()
+        # A short freeze of the programs' own nodes must only delay them.
+        for node in served:
+            node.pause()
+            time.sleep(0.3)
+            node.resume()
+            await_jobs()
+        client.set("stop", 1)
+    await_no_holds(ring)
 
 
 @FULL

@@ -84,7 +84,7 @@ def test_a_refused_line_stops_no_other(make_node, tmp_path):
     edits = {**flags, **numbers, "pinned-databases": "3", "hz": "20",
              "loglevel": "verbose", "maxmemory-policy": "allkeys-lru",
              "appendfsync": "no", "quorum-mode": "strict", "timeout": "100",
-             "server-view": "node", "pipeline-order": "strict",
+             "server-view": "node", "pipeline-order": "none",
              "exec-spanning": "refuse", "dynamic-hz": "no",
              "activedefrag": "yes", "lfu-decay-time": "2"}
     assert len(edits) > 64

@@ -57,6 +57,7 @@ WATCHING = {
     "script|show": ["0" * 40],
     "acl|getuser": ["default"],
     "acl|dryrun": ["default get a"],
+    "kula.order": ["default"],
     "kula.ring": [""],
     "kula.repair": ["status"],
     "kula.topology": ["status"],

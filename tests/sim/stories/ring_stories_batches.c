@@ -184,6 +184,7 @@ say_increments(uint32_t which, uint32_t count)
 CASE(batches, a_pipeline_does_not_wait_for_other_clients)
 {
     sim = ring_of(&STRICT, 5, 2000003450);
+    SAYS(sim, 0, "CONFIG SET pipeline-order none", "+OK\r\n");
     for (uint32_t node = 1; node < 5; node++)
         sim_slow(sim, 0, node, DELAY_MS);
     sim_send_together(sim, true);
@@ -547,12 +548,14 @@ CASE(batches, a_part_on_a_leased_key_waits_alone_and_is_not_overtaken)
     struct lease *lease;
 
     sim = ring_of(&SLOPPY, 5, 3450);
+    SAYS(sim, 0, "CONFIG SET pipeline-order none", "+OK\r\n");
     owners_of(sim, 5, "L", owners);
     lease = take_lease(0);
     say_both(owners[1],
              "MSET a 1 L 2 b 3 c 4\r\nAPPEND L 5\r\nMGET c L b a\r\n",
              "MSET d 6 e 7 f 8 g 9 h 0 i 1\r\nEXISTS d e f g h i j\r\n");
     IS(sim_hear(sim, owners[1], OTHER, 2), "+OK\r\n:6\r\n");
+    (void)sim_run_for(sim, 20);
     cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
                            lease) != 0);
     IS(sim_hear(sim, owners[1], 0, 3),

@@ -578,6 +578,19 @@ inject_fault(struct sim *sim)
     }
 }
 
+/* A pop from a later list is a transaction, so jobs can pile up. A single job
+ * in the time could be a probe's, and does not count as progress. */
+static void
+drain(struct sim *sim, const struct ledger *ledger, uint32_t jobs)
+{
+    uint32_t before;
+
+    do {
+        before = ledger->taken_count;
+        (void)sim_run_for(sim, DRAIN_MS);
+    } while (ledger->taken_count > before + 1 && ledger->taken_count < jobs);
+}
+
 static void
 run_queue(uint64_t seed, bool has_faults)
 {
@@ -599,12 +612,13 @@ run_queue(uint64_t seed, bool has_faults)
         is_pushed[i] =
             sim_call(sim, (uint32_t)rng_below(rng, NODES), line)[0] == ':';
         if (rng_below(rng, 10) > 0) continue;
-        (void)sim_run_for(sim, DRAIN_MS);
+        drain(sim, &ledger, i + 1);
         cr_assert(has_faults || ledger.taken_count == i + 1,
                   "seed %llu: a wake-up was lost", (unsigned long long)seed);
     }
     sim_heal(sim);
-    (void)sim_run_for(sim, has_faults ? RECOVERY_MS : DRAIN_MS);
+    if (has_faults) (void)sim_run_for(sim, RECOVERY_MS);
+    drain(sim, &ledger, JOBS);
     SAYS(sim, 0, "EXISTS a b c", ":0\r\n");
     for (i = 0; i < JOBS; i++)
         missing += is_pushed[i] && ledger.taken[i] == 0;

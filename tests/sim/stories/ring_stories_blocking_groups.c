@@ -20,7 +20,8 @@ CASE(blocking_groups, empty_keys_take_one_attempt_for_each_set)
     SAYS(sim, 0, "BRPOP " QUEUES " 5", "*-1\r\n");
     for (uint32_t i = 0; i < NODES; i++)
         sent -= sim_sets(sim, i)->entries_sent;
-    SAYS(sim, 0, "BRPOP " QUEUES " " QUEUES " 0.05", "*-1\r\n");
+    /* With a shorter timeout, a transaction would confirm the result. */
+    SAYS(sim, 0, "BRPOP " QUEUES " " QUEUES " 0.6", "*-1\r\n");
     for (uint32_t i = 0; i < NODES; i++)
         sent += sim_sets(sim, i)->entries_sent;
     /* Each set may also have raised its horizon. */

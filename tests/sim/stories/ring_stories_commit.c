@@ -1,10 +1,14 @@
 /*
  * Two-phase commit. A transaction writes {a} and {b}, whose sets share no more
  * than one node. It writes more to {a}, so that set decides.
+ *
+ * The ring is at level 12, which has the short commit. Some stories also run at
+ * level 13, as the suite ring_windows. There {a} is in the ordering set.
  */
 #include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,8 +17,23 @@ enum { NODES = 7, WINDOW_MS = 40, RECOVERY_MS = 4000, STUCK_MS = 6000 };
 struct scene {
     struct sim *sim;
     uint32_t coordinator, a[3], b[3]; /* the primaries first */
-    char tag;                         /* of {b} */
+    char a_tag, tag;                  /* of {a} and {b} */
 };
+
+static bool has_windows;
+
+#define CASE_AT_BOTH_LEVELS(name)                                              \
+    static void name(void);                                                    \
+    CASE(ring_commit, name)                                                    \
+    {                                                                          \
+        name();                                                                \
+    }                                                                          \
+    CASE(ring_windows, name)                                                   \
+    {                                                                          \
+        has_windows = true;                                                    \
+        name();                                                                \
+    }                                                                          \
+    static void name(void)
 
 static uint32_t
 mask_of(const uint32_t owners[3])
@@ -41,13 +60,31 @@ are_apart(struct scene *scene)
     return true;
 }
 
+static char
+tag_in_ordering_set(struct sim *sim)
+{
+    for (char tag = '0';; tag++) {
+        uint32_t slot = store_key(sim_store(sim, 0), 0, bytes_of(&tag, 1)).slot;
+
+        cr_assert(tag <= 'z');
+        if (isalnum(tag) &&
+            ring_set_index(sets_id(sim_sets(sim, 0), slot)) == 0)
+            return tag;
+    }
+}
+
 static struct scene
 scene_of(const struct sim_log *log)
 {
-    for (uint64_t seed = 1;; seed++) {
-        struct scene scene = {.sim = ring_with_logs(&SLOPPY, NODES, seed, log)};
+    static struct sim_ring ring;
 
-        owners_of(scene.sim, NODES, "a", scene.a);
+    ring = SLOPPY;
+    ring.has_level_12 = !has_windows;
+    for (uint64_t seed = 1;; seed++) {
+        struct scene scene = {.sim = ring_with_logs(&ring, NODES, seed, log)};
+
+        scene.a_tag = has_windows ? tag_in_ordering_set(scene.sim) : 'a';
+        owners_of(scene.sim, NODES, (char[]){scene.a_tag, '\0'}, scene.a);
         for (scene.tag = 'b'; scene.tag <= 'z'; scene.tag++) {
             owners_of(scene.sim, NODES, (char[]){scene.tag, '\0'}, scene.b);
             scene.coordinator =
@@ -59,13 +96,15 @@ scene_of(const struct sim_log *log)
     }
 }
 
-/* Put the tag of {b} in place of each question mark. */
+/* Put the tag of {b} in place of each question mark, and set that of {a}. */
 static const char *
 with_b(const struct scene *scene, const char *text)
 {
     static char line[256];
 
     (void)snprintf(line, sizeof(line), "%s", text);
+    for (char *at = line; (at = strstr(at, "{a}")) != NULL; at++)
+        at[1] = scene->a_tag;
     for (char *at = line; (at = strchr(at, '?')) != NULL;)
         *at = scene->tag;
     return line;
@@ -91,11 +130,17 @@ count_records(const struct scene *scene, uint32_t node)
                : 0;
 }
 
-/* Stop right after a quorum of these owners has a record. */
+/* Stop right after a quorum of these owners has a record. In a window, that
+ * of {a} is the order. */
 static void
 run_until_recorded(const struct scene *scene, const uint32_t owners[3])
 {
-    for (int ms = 0; count_records(scene, owners[1]) == 0; ms++) {
+    const struct ledger_totals *totals =
+        &sim_sets(scene->sim, owners[1])->ledgers;
+    bool needs_order = has_windows && owners == scene->a;
+
+    for (int ms = 0; totals->records <= (needs_order ? totals->holds : 0);
+         ms++) {
         cr_assert(ms < 1000);
         (void)sim_run_for(scene->sim, 1);
     }
@@ -110,7 +155,8 @@ end_whole(const struct scene *scene, uint32_t node)
     (void)sim_run_for(scene->sim, RECOVERY_MS);
     (void)snprintf(
         a, sizeof(a), "%s",
-        sim_call(scene->sim, node, "GET {a}a-key-with-a-rather-long-name"));
+        sim_call(scene->sim, node,
+                 with_b(scene, "GET {a}a-key-with-a-rather-long-name")));
     cr_assert(strcmp(a, "$-1\r\n") == 0 || strcmp(a, "$1\r\n1\r\n") == 0, "%s",
               a);
     SAYS(scene->sim, node, with_b(scene, "GET {?}n"), a);
@@ -151,7 +197,7 @@ crash_primary(bool of_a, int64_t step_ms)
     }
 }
 
-CASE(ring_commit, a_client_does_not_notice_the_crash_of_a_primary)
+CASE_AT_BOTH_LEVELS(a_client_does_not_notice_the_crash_of_a_primary)
 {
     crash_primary(true, 7);
     crash_primary(false, 7);
@@ -163,7 +209,7 @@ FULL_CASE(ring_commit, a_primary_can_crash_at_any_moment)
     crash_primary(false, 1);
 }
 
-CASE(ring_commit, the_primaries_finish_for_a_dead_coordinator)
+CASE_AT_BOTH_LEVELS(the_primaries_finish_for_a_dead_coordinator)
 {
     for (int is_decided = 0; is_decided < 2; is_decided++) {
         struct scene scene = scene_of(NULL);
@@ -204,7 +250,7 @@ CASE(ring_commit, a_late_decision_is_refused_once_the_prepare_is_dropped)
     cr_assert(end_whole(&scene, scene.coordinator));
 }
 
-CASE(ring_commit, prepares_and_outcomes_survive_the_crash_of_all_nodes)
+CASE_AT_BOTH_LEVELS(prepares_and_outcomes_survive_the_crash_of_all_nodes)
 {
     for (int is_decided = 0; is_decided < 2; is_decided++) {
         struct scene scene = scene_of(&QUICK);
@@ -251,13 +297,32 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
     cr_assert(strstr(sim_call(scene.sim, scene.b[0], "INFO ring"),
                      "transactions_stuck:1\r") != NULL);
     cr_assert(strstr(sim_call(scene.sim, scene.b[0], "KULA.STATUS"),
-                     "1 prepared transaction is stuck") != NULL);
+                     "1 prepared transaction or hold is stuck") != NULL);
+    sim_heal(scene.sim);
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+/* A command that would run without a quorum passes the piece. */
+CASE(ring_windows, a_stuck_piece_locks_its_keys_only_in_strict_mode)
+{
+    struct scene scene;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    get_stuck(&scene, "INCR {?}n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$-1\r\n");
+    SAYS(scene.sim, scene.b[0], "CONFIG SET quorum-mode strict", "+OK\r\n");
+    (void)sim_run_for(scene.sim, 200);
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-BUSY");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}other 5"), "+OK\r\n");
+    cr_assert(strstr(sim_call(scene.sim, scene.b[0], "INFO ring"),
+                     "transactions_stuck:1\r") != NULL);
     sim_heal(scene.sim);
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
 /* It gives up on the decision while it can still reach the prepare. */
-CASE(ring_commit, a_coordinator_in_doubt_leaves_the_prepare)
+CASE_AT_BOTH_LEVELS(a_coordinator_in_doubt_leaves_the_prepare)
 {
     struct scene scene = scene_of(NULL);
     uint32_t lost = 1U << scene.a[0] | 1U << scene.a[1];
@@ -271,7 +336,7 @@ CASE(ring_commit, a_coordinator_in_doubt_leaves_the_prepare)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
-CASE(ring_commit, a_repaired_copy_gets_the_prepares)
+CASE_AT_BOTH_LEVELS(a_repaired_copy_gets_the_prepares)
 {
     struct scene scene = scene_of(NULL);
 
@@ -279,14 +344,14 @@ CASE(ring_commit, a_repaired_copy_gets_the_prepares)
     sim_crash(scene.sim, scene.b[1], false);
     sim_start(scene.sim, scene.b[1]);
     (void)sim_run_for(scene.sim, 2 * STUCK_MS);
-    cr_assert(sim_sets(scene.sim, scene.b[1])->ledgers.prepares == 1);
+    cr_assert(count_records(&scene, scene.b[1]) == 1);
     sim_crash(scene.sim, scene.b[0], false);
     sim_heal(scene.sim);
     (void)sim_run_for(scene.sim, STUCK_MS);
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
-CASE(ring_commit, a_locked_key_does_not_expire_before_its_commands_have_run)
+CASE_AT_BOTH_LEVELS(a_locked_key_does_not_expire_before_its_commands_have_run)
 {
     struct scene scene = scene_of(NULL);
 
@@ -298,7 +363,7 @@ CASE(ring_commit, a_locked_key_does_not_expire_before_its_commands_have_run)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
-CASE(ring_commit, a_locked_hash_keeps_its_expiring_fields)
+CASE_AT_BOTH_LEVELS(a_locked_hash_keeps_its_expiring_fields)
 {
     struct scene scene = scene_of(NULL);
 
@@ -363,7 +428,7 @@ field_outlasts_return(const struct scene *scene, uint32_t i)
 }
 
 /* An empty copy knows of no prepare until its repair begins. */
-CASE(ring_commit, a_refilled_copy_keeps_the_expiring_fields_of_a_locked_hash)
+CASE_AT_BOTH_LEVELS(a_refilled_copy_keeps_the_expiring_fields_of_a_locked_hash)
 {
     for (uint32_t i = 1; i < 3; i++) {
         struct scene scene = scene_with_expiring_field(NULL);
@@ -378,7 +443,7 @@ CASE(ring_commit, a_refilled_copy_keeps_the_expiring_fields_of_a_locked_hash)
 }
 
 /* The fork knows of no prepare, and repair compares only the hash's version. */
-CASE(ring_commit, a_fork_keeps_the_expiring_fields_of_a_locked_hash)
+CASE_AT_BOTH_LEVELS(a_fork_keeps_the_expiring_fields_of_a_locked_hash)
 {
     for (uint32_t i = 1; i < 3; i++) {
         struct scene scene = scene_with_expiring_field(NULL);
@@ -395,7 +460,7 @@ CASE(ring_commit, a_fork_keeps_the_expiring_fields_of_a_locked_hash)
     }
 }
 
-CASE(ring_commit, a_restarted_copy_keeps_the_expiring_fields_of_a_locked_hash)
+CASE_AT_BOTH_LEVELS(a_restarted_copy_keeps_the_expiring_fields_of_a_locked_hash)
 {
     struct scene scene = scene_with_expiring_field(&QUICK);
 
@@ -418,7 +483,7 @@ CASE(ring_commit, a_lower_size_limit_does_not_apply_to_a_prepared_write)
     sim_free(scene.sim);
 }
 
-CASE(ring_commit, a_recovered_push_wakes_a_blocked_client)
+CASE_AT_BOTH_LEVELS(a_recovered_push_wakes_a_blocked_client)
 {
     struct scene scene = scene_of(NULL);
 
@@ -431,7 +496,7 @@ CASE(ring_commit, a_recovered_push_wakes_a_blocked_client)
     sim_free(scene.sim);
 }
 
-CASE(ring_commit, a_flush_comes_after_a_prepared_transaction)
+CASE_AT_BOTH_LEVELS(a_flush_comes_after_a_prepared_transaction)
 {
     struct scene scene = scene_of(NULL);
 
@@ -442,9 +507,10 @@ CASE(ring_commit, a_flush_comes_after_a_prepared_transaction)
     cr_assert(not(end_whole(&scene, scene.b[0])));
 }
 
-CASE(ring_commit, slots_move_only_when_their_transactions_have_ended)
+CASE_AT_BOTH_LEVELS(slots_move_only_when_their_transactions_have_ended)
 {
     struct scene scene = scene_of(NULL);
+    const char *reply;
 
     sim_say(scene.sim, scene.b[0], 1, "KULA.TOPOLOGY APPLY WEIGHT 1 3\r\n");
     begin(&scene, "INCR {?}n");
@@ -452,12 +518,15 @@ CASE(ring_commit, slots_move_only_when_their_transactions_have_ended)
     sim_pause(scene.sim, scene.coordinator,
               sim_now_ms(scene.sim) + RECOVERY_MS);
     cr_assert(sim_hear(scene.sim, scene.b[0], 1, 1)[0] != '-');
-    cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) == 0);
+    reply = sim_hear(scene.sim, scene.coordinator, 0, 4);
+    /* The replies of recovered pieces end with the generation. */
+    cr_assert(strcmp(reply, DONE) == 0 ||
+              (has_windows && strstr(reply, "-UNCERTAIN") != NULL));
     becomes_quiet(scene.sim, NODES, QUIET_MS);
     cr_assert(end_whole(&scene, scene.coordinator));
 }
 
-CASE(ring_commit, a_random_choice_is_the_one_in_the_reply)
+CASE_AT_BOTH_LEVELS(a_random_choice_is_the_one_in_the_reply)
 {
     struct scene scene = scene_of(NULL);
     const char *reply;
@@ -495,7 +564,7 @@ CASE(ring_commit, a_coordinator_needs_no_link_to_the_primaries)
 
 /* The coordinator hears two owners of {b}, which do not hear each other. Its
  * link is slow, so a request is under way at nearly any deadline. */
-CASE(ring_commit, a_request_that_is_always_sent_back_times_out)
+CASE_AT_BOTH_LEVELS(a_request_that_is_always_sent_back_times_out)
 {
     struct scene scene = scene_of(NULL);
     struct sim *sim = scene.sim;
@@ -563,7 +632,7 @@ CASE(ring_commit, a_multi_over_two_primaries_takes_four_round_trips)
 CASE(ring_commit, a_multi_over_twelve_primaries_takes_four_round_trips)
 {
     enum { PRIMARIES = 12 };
-    struct sim *sim = ring_of(&SLOPPY, PRIMARIES, 1);
+    struct sim *sim = ring_at_level_12(&SLOPPY, PRIMARIES, 1);
     struct buf lines = {0};
     char key[16];
 
@@ -623,7 +692,7 @@ CASE(ring_commit, a_pipeline_waits_only_for_the_transactions_that_it_depends_on)
     sim_free(scene.sim);
 }
 
-CASE(ring_commit, an_acknowledged_commit_is_seen_before_it_has_finished)
+CASE_AT_BOTH_LEVELS(an_acknowledged_commit_is_seen_before_it_has_finished)
 {
     static const char *const reads[][2] = {
         {"GET {?}n", "$1\r\n1"}, {"DBSIZE", ":2"}, {"SCAN 0", "}n\r"}};
@@ -632,9 +701,14 @@ CASE(ring_commit, an_acknowledged_commit_is_seen_before_it_has_finished)
         struct scene scene = short_scene();
 
         sim_slow(scene.sim, scene.coordinator, scene.b[0], 100);
-        begin(&scene, "INCR {?}n");
-        cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) ==
-                  0);
+        if (has_windows) { /* only such a reply precedes RUN */
+            SAYS(scene.sim, scene.coordinator,
+                 with_b(&scene, "MSET {a}n 1 {?}n 1"), "+OK\r\n");
+        } else {
+            begin(&scene, "INCR {?}n");
+            cr_assert_str_eq(sim_hear(scene.sim, scene.coordinator, 0, 4),
+                             DONE);
+        }
         cr_assert(count_records(&scene, scene.b[0]) == 1);
         cr_assert(
             strstr(sim_call(scene.sim, scene.b[0], with_b(&scene, reads[i][0])),
@@ -658,7 +732,8 @@ CASE(ring_commit, the_primaries_finish_a_short_commit_for_a_dead_coordinator)
     }
 }
 
-CASE(ring_commit, a_short_commit_does_not_revive_a_key_that_expired_on_its_way)
+CASE_AT_BOTH_LEVELS(
+    a_short_commit_does_not_revive_a_key_that_expired_on_its_way)
 {
     struct scene scene = short_scene();
 
@@ -892,11 +967,13 @@ static void
 push_through_a_crash(uint64_t seed)
 {
     enum { SIZE = 4, ROUNDS = 12 };
-    struct sim *sim =
-        ring_with_logs(&STRICT, SIZE, seed, seed % 2 ? NULL : &QUICK);
+    struct sim_ring ring = STRICT;
     uint32_t lengths[LISTS] = {0};
     struct rng dice = {seed};
+    struct sim *sim;
 
+    ring.has_level_12 = !has_windows;
+    sim = ring_with_logs(&ring, SIZE, seed, seed % 2 ? NULL : &QUICK);
     for (uint32_t round = 0; round < ROUNDS; round++) {
         struct push pushes[PUSHES] = {0};
 
@@ -936,7 +1013,7 @@ CASE(ring_commit, a_batch_of_finishes_is_not_sent_again)
     sim_free(scene.sim);
 }
 
-CASE(ring_commit, transactions_that_share_batches_are_serializable)
+CASE_AT_BOTH_LEVELS(transactions_that_share_batches_are_serializable)
 {
     for (uint64_t seed = 1; seed <= 2; seed++)
         push_through_a_crash(seed);

@@ -38,6 +38,8 @@ await_copies(struct sim *sim, uint32_t members, uint32_t copies)
     (void)sim_run_for(sim, 2000); /* for the gauges */
 }
 
+static bool has_level_12; /* where a division weakens the guarantees */
+
 /* So many `more` nodes can join. Only one such ring may exist at a time. */
 static struct sim *
 auto_ring_with(uint32_t nodes, uint32_t racks, uint32_t copies, uint32_t more)
@@ -50,6 +52,7 @@ auto_ring_with(uint32_t nodes, uint32_t racks, uint32_t copies, uint32_t more)
                              .started = nodes,
                              .seeds = nodes,
                              .racks = racks,
+                             .has_level_12 = has_level_12,
                              .net_delay_ms = 1};
     sim = sim_new(&(struct sim_config){
         .seed = 1, .nodes = nodes + more, .workers = 1, .ring = &ring});
@@ -277,9 +280,8 @@ CASE(copies, writes_divide_the_ring_only_after_a_busy_minute)
     cr_assert(offer(sim, (struct offered){100, 25, 60}) == 0);
     cr_assert(offer(sim, (struct offered){100, 60, 90}) == 0);
     cr_assert(offer(sim, (struct offered){100, 20, 90}) == 1);
-    explains(sim, "writes need more primaries; MSET is not atomic");
-    cr_assert(strstr(sim_call(sim, 0, "KULA.EVENTS"),
-                     "without pipeline-order strict") != NULL);
+    explains(sim, "writes need more primaries");
+    cr_assert(strstr(sim_call(sim, 0, "KULA.EVENTS"), "MSET") == NULL);
     cr_assert(offer(sim, (struct offered){100, 30, 30}) == 0);
     cr_assert(offer(sim, (struct offered){100, 35, 5}) == 1);
     sim_free(sim);
@@ -314,8 +316,10 @@ CASE(copies, the_cpu_gauge_covers_serial_work_on_a_node_with_idle_cores)
 FULL_CASE(copies, strict_settings_prevent_a_division_but_undo_none)
 {
     const struct offered busy = {100, 30, 90};
-    struct sim *sim = auto_ring(5, 3, 5);
+    struct sim *sim;
 
+    has_level_12 = true;
+    sim = auto_ring(5, 3, 5);
     cr_assert(offer(sim, (struct offered){10, 80, 90}) == 0);
     SAYS(sim, 3, "CONFIG SET multi-key-isolation yes", "+OK\r\n");
     cr_assert(offer(sim, busy) == 0);
@@ -324,6 +328,9 @@ FULL_CASE(copies, strict_settings_prevent_a_division_but_undo_none)
     cr_assert(offer(sim, busy) == 0);
     SAYS(sim, 3, "CONFIG SET pipeline-order loose", "+OK\r\n");
     cr_assert(offer(sim, busy) == 1);
+    explains(sim, "writes need more primaries; MSET is not atomic");
+    cr_assert(strstr(sim_call(sim, 0, "KULA.EVENTS"),
+                     "without pipeline-order strict") != NULL);
     sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, "yes");
     cr_assert(offer(sim, busy) == 0);
     explains(sim, "primaries; pipelines can reorder");
@@ -344,8 +351,10 @@ CASE(copies, a_ring_that_grows_under_light_writes_keeps_all_copies)
 
 CASE(copies, a_quorum_of_three_with_one_keeps_three_copies)
 {
-    struct sim *sim = auto_ring(5, 3, 5);
+    struct sim *sim;
 
+    has_level_12 = true;
+    sim = auto_ring(5, 3, 5);
     SAYS(sim, 0, "KULA.PREFIX SET all: w 3", "+OK\r\n");
     (void)sim_run_for(sim, 1000);
     explains(sim, "a copy on every node");
@@ -463,9 +472,11 @@ count_majority_notes(struct sim *sim, uint32_t node)
 
 CASE(copies, a_flush_needs_only_a_majority_while_copies_are_added)
 {
-    struct sim *sim = auto_ring(6, 3, 6);
+    struct sim *sim;
     uint32_t seen = 0;
 
+    has_level_12 = true; /* so that all notes are those of flushes */
+    sim = auto_ring(6, 3, 6);
     (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
     await_copies(sim, 6, 3);
     (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");

@@ -17,6 +17,7 @@ enum { NODES = 6, KEYS = 60 };
 
 static struct sim *sim;
 static uint32_t owners[3], holder, asker;
+static bool has_ranks;
 
 static struct coord *
 coord_of(uint32_t node)
@@ -46,11 +47,19 @@ begin(uint64_t seed)
     static const struct sim_ring zones = {
         .replicas = 3, .racks = 3, .net_delay_ms = 1};
 
-    sim = ring_of(&zones, NODES, seed);
+    sim = (has_ranks ? ring_at_level_12 : ring_of)(&zones, NODES, seed);
     owners_of(sim, NODES, "key", owners);
     holder = owners[1];
     asker = (holder + 3) % NODES;
     SAYS(sim, 0, "SET key old", "+OK\r\n");
+    earn_leases("GET key");
+}
+
+/* Otherwise a pipeline's reads go in a series, and not in runs. */
+static void
+drop_order(void)
+{
+    SAYS(sim, asker, "CONFIG SET pipeline-order none", "+OK\r\n");
     earn_leases("GET key");
 }
 
@@ -95,6 +104,7 @@ CASE(holders, a_read_of_a_busy_slot_is_sent_once)
     uint64_t ops, holder_ops, hits;
 
     begin(8203);
+    drop_order();
     for (uint32_t i = 0; i < 8; i++)
         SAYS(sim, owners[2], "GET key", OLD);
     earn_leases("GET key");
@@ -120,6 +130,7 @@ CASE(holders, a_local_read_passes_a_remote_one)
     uint64_t local;
 
     begin(8204);
+    drop_order();
     do {
         (void)snprintf(name, sizeof(name), "k%u", number++);
         owners_of(sim, NODES, name, others);
@@ -166,10 +177,12 @@ CASE(holders, an_mget_has_one_part_for_each_node_and_survives_its_loss)
 
 CASE(holders, large_values_arrive_whole)
 {
-    for (uint32_t size = 100000; size < 3000000; size *= 20) {
+    for (uint32_t round = 0; round < 4; round++) {
+        uint32_t size = round % 2 == 0 ? 100000 : 2000000;
         char line[64];
 
         begin(8206);
+        if (round >= 2) drop_order(); /* both GETs are then under way at once */
         (void)snprintf(line, sizeof(line), "SETRANGE key %u x", size - 1);
         (void)sim_call(sim, owners[0], line);
         earn_leases("STRLEN key");
@@ -181,7 +194,8 @@ CASE(holders, large_values_arrive_whole)
 }
 
 /* The holder answers the first frame after the second was sent. */
-CASE(holders, a_late_answer_is_given_to_no_other_read)
+static void
+a_late_answer_is_given_to_no_other_read(void)
 {
     begin(8207);
     sim_slow(sim, holder, asker, 60);
@@ -194,8 +208,16 @@ CASE(holders, a_late_answer_is_given_to_no_other_read)
     sim_free(sim);
 }
 
+CASE(holders, a_late_answer_is_given_to_no_other_read)
+{
+    a_late_answer_is_given_to_no_other_read();
+    has_ranks = true;
+    a_late_answer_is_given_to_no_other_read();
+}
+
 /* The holder returns the large GET, which then sees a later write. */
-CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
+static void
+a_read_does_not_go_back_behind_a_returned_one(void)
 {
     begin(8208);
     SAYS(sim, owners[0], "SETRANGE key 1999999 x", ":2000000\r\n");
@@ -206,6 +228,13 @@ CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
     SAYS(sim, owners[0], "SET key new", "+OK\r\n");
     hears(2, NEW ":3\r\n");
     sim_free(sim);
+}
+
+CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
+{
+    a_read_does_not_go_back_behind_a_returned_one();
+    has_ranks = true;
+    a_read_does_not_go_back_behind_a_returned_one();
 }
 
 static void
@@ -232,6 +261,7 @@ CASE(holders, a_read_is_returned_in_the_turn_that_sent_it)
     struct sim_conn *conn;
 
     begin(8230);
+    drop_order();
     conn = sim_connect(sim, asker, 0, &heard, make_overdue, collect);
     sim_send_together(sim, true);
     sim_send(sim, conn, BYTES_LIT("PING\r\nSET other x\r\nGET key\r\n"));
@@ -378,6 +408,7 @@ CASE(holders, reads_and_local_replies_share_one_item)
     struct pipeline client;
 
     begin_pipeline(&client, 8240);
+    drop_order();
     sim_slow(sim, asker, holder, 10);
     sends(&client, "GET key\r\nGET @\r\nPING\r\nSTRLEN #\r\nGET #\r\n", 10);
     cr_expect(eq(u32, items_of(&client), 1));
@@ -401,7 +432,8 @@ CASE(holders, reads_leave_behind_unanswered_runs)
     end_pipeline(&client);
 }
 
-CASE(holders, a_run_keeps_its_order_with_writes_and_locks)
+static void
+a_run_keeps_its_order_with_writes_and_locks(void)
 {
     struct pipeline client;
 
@@ -420,6 +452,13 @@ CASE(holders, a_run_keeps_its_order_with_writes_and_locks)
     cr_expect(eq(u32, coord_probe_reads_at_holders(coord_of(asker)), 0));
     receives(&client, "+OK\r\n" NEW, 1);
     end_pipeline(&client);
+}
+
+CASE(holders, a_run_keeps_its_order_with_writes_and_locks)
+{
+    a_run_keeps_its_order_with_writes_and_locks();
+    has_ranks = true;
+    a_run_keeps_its_order_with_writes_and_locks();
 }
 
 static void
@@ -459,23 +498,26 @@ CASE(holders, large_replies_leave_their_run)
 
 CASE(holders, a_run_survives_a_silent_or_lost_holder)
 {
-    for (uint32_t fault = 0; fault < 4; fault++) {
+    for (uint32_t fault = 0; fault < 8; fault++) {
         struct pipeline client;
         uint64_t retries;
 
         begin_pipeline(&client, 8244);
+        if (fault < 4) drop_order();
         retries = coord_stats(coord_of(asker))->retries;
         sim_pause(sim, holder, sim_now_ms(sim) + 300);
         sends(&client, "GET key\r\nGET @\r\nGET #\r\nSTRLEN key\r\n", 3);
         if (fault % 2 == 1) sim_reset_between(sim, asker, holder);
-        if (fault < 2) {
+        if (fault % 4 < 2) {
             receives(&client, OLD LOCAL FAR ":3\r\n", 3);
         } else {
             sim_disconnect(sim, client.conn);
             client.conn = NULL;
         }
         (void)sim_run_for(sim, 1000);
-        cr_expect(coord_stats(coord_of(asker))->retries >= retries + 9);
+        cr_expect(fault < 4
+                      ? coord_stats(coord_of(asker))->retries >= retries + 9
+                      : coord_stats(coord_of(asker))->series_repeats > 0);
         cr_expect(coord_is_idle(coord_of(asker)));
         end_pipeline(&client);
     }

@@ -48,8 +48,9 @@ holds_lease(uint32_t node)
 {
     const struct sets *sets = sim_sets(sim, node);
 
-    return read_leases_cover(sets, slot_of_key(node, "key"),
-                             read_leases_now_ms(sets));
+    return read_leases_cover(
+        sets, &(struct store_key){.slot = slot_of_key(node, "key")},
+        read_leases_now_ms(sets));
 }
 
 static void

@@ -159,10 +159,25 @@ CASE(log_lines, nodes_that_fail_together_share_their_lines)
     sim_free(sim);
 }
 
-CASE(log_lines, a_division_is_explained_once)
+CASE(log_lines, a_division_needs_no_warning)
 {
-    struct sim *sim = ring_with_spares(5, 3, 6);
+    struct sim *sim = ring_with_spares(4, 3, 6);
 
+    watch(sim, 0);
+    sim_start(sim, 3);
+    becomes_quiet(sim, 4, UP_MS);
+    LOGS("MSET", 0);
+    cr_assert(not(strstr(sim_call(sim, 1, "KULA.STATUS"), "MSET")));
+    sim_free(sim);
+}
+
+CASE(log_lines, at_level_12_a_division_is_explained_once)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+
+    ring.started = ring.seeds = 3;
+    sim = ring_at_level_12(&ring, 5, 6);
     watch(sim, 0);
     cr_assert(not(strstr(sim_call(sim, 0, "KULA.STATUS"), "divided")));
     for (uint32_t nodes = 4; nodes <= 5; nodes++) {

@@ -411,6 +411,18 @@ CASE(ring_outages, an_abandoned_delete_spares_newer_keys)
     }
 }
 
+/* The MSET has its reply, but its piece runs only after the DEL was sent. */
+CASE(ring_outages, an_abandoned_delete_removes_what_a_late_piece_wrote)
+{
+    struct scene scene = scene_of(&SLOPPY, 816);
+
+    sim_set_setting(scene.sim, SETTING_SLOPPY_QUORUM, "2");
+    give_up_in_outage(&scene, scene.lone, "DEL {k}last\r\nSET k late\r\n", 0,
+                      0);
+    SAYS(scene.sim, scene.lone, "GET {k}last", "$-1\r\n");
+    sim_free(scene.sim);
+}
+
 CASE(ring_outages, an_abandoned_delete_needs_a_quorum)
 {
     struct scene scene = scene_of(&SLOPPY, 817);

@@ -501,12 +501,13 @@ is_seen_early(const char *order, const char *expected)
 
 CASE(ring_order, writes_to_different_keys_overtake_each_other)
 {
-    is_seen_early("loose", "$1\r\n1\r\n");
+    is_seen_early("none", "$1\r\n1\r\n");
 }
 
 CASE(ring_order, in_strict_order_they_do_not)
 {
     is_seen_early("strict", "$1\r\n0\r\n");
+    is_seen_early("loose", "$1\r\n0\r\n");
 }
 
 CASE(ring_order, a_transaction_over_several_lists_is_refused_if_so_wished)

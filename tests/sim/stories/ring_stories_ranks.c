@@ -12,14 +12,17 @@ enum { DELAY_MS = 8, ROUND_TRIP_MS = DELAY_MS * 5 / 2, OTHER = 2 };
 static struct sim *sim;
 static uint32_t owners[3]; /* of the key L, the primary first */
 static uint32_t sender;
+static struct sim_ring ring;
 
 static void
-begin(uint32_t nodes, uint32_t slots, uint64_t seed)
+begin(uint32_t nodes, uint32_t slots, uint64_t seed, bool has_ranks)
 {
+    ring = SLOPPY;
+    ring.has_level_12 = has_ranks;
     sim = sim_new(&(struct sim_config){.seed = 2000000000 + seed,
                                        .nodes = nodes,
                                        .slots = slots,
-                                       .ring = &SLOPPY});
+                                       .ring = &ring});
     becomes_quiet(sim, nodes, UP_MS);
     owners_of(sim, nodes, "L", owners);
     sender = owners[1];
@@ -87,11 +90,9 @@ overtakes(const char *pipeline, bool has_key)
 }
 
 static void
-check_order(uint32_t nodes)
+check_order(uint32_t nodes, bool has_ranks)
 {
-    bool has_ranks = nodes > 3;
-
-    begin(nodes, 256, 6900 + nodes);
+    begin(nodes, 256, 6900 + nodes, has_ranks);
     cr_expect(!overtakes("SET L 1;LPUSH k 1;", false));
     cr_expect(!overtakes("SADD s 1;HSET L f 1;ZADD k 1 m;", false));
     cr_expect(!overtakes("MSET c 1 L 1 d 1;XADD k * f 1;", false));
@@ -127,18 +128,23 @@ check_order(uint32_t nodes)
 
 CASE(ranks, a_batch_that_skips_a_command_skips_its_dependants)
 {
-    check_order(3);
+    check_order(3, false);
 }
 
 CASE(ranks, a_command_waits_for_lower_ranks_in_other_sets)
 {
-    check_order(5);
+    check_order(5, true);
+}
+
+CASE(ranks, from_level_13_no_command_overtakes_in_other_sets)
+{
+    check_order(5, false);
 }
 
 static void
-begin_slow(uint32_t nodes)
+begin_slow(uint32_t nodes, bool has_ranks)
 {
-    begin(nodes, SLOT_COUNT, 6910 + nodes);
+    begin(nodes, SLOT_COUNT, 6910 + nodes, has_ranks);
     for (uint32_t i = 0; i < nodes * nodes; i++)
         sim_slow(sim, i / nodes, i % nodes, DELAY_MS);
 }
@@ -159,7 +165,7 @@ takes_at_most(int64_t round_trips, const char *group, uint32_t count)
 
 CASE(ranks, groups_ride_together_in_one_set)
 {
-    begin_slow(3);
+    begin_slow(3, false);
     takes_at_most(2, "HSET h# f 1;SADD s# 1;LPUSH q# 1;", 250);
     takes_at_most(2, "HSET h# f 1;SADD s #;LPUSH q #;", 250);
     takes_at_most(1, "SET l# 1 NX;GET a#;SET a# 1;DEL l#;", 100);
@@ -169,7 +175,7 @@ CASE(ranks, groups_ride_together_in_one_set)
 
 CASE(ranks, groups_take_a_few_waves_over_several_sets)
 {
-    begin_slow(5);
+    begin_slow(5, true);
     takes_at_most(11, "HSET h# f 1;SADD s# 1;LPUSH q# 1;", 250);
     takes_at_most(11, "HSET h# f 1;SADD s #;LPUSH q #;", 250);
     takes_at_most(8, "SET l# 1 NX;GET a#;SET a# 1;DEL l#;", 100);

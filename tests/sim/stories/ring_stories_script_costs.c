@@ -323,6 +323,7 @@ CASE(script_costs, scripts_overlap_unless_they_share_a_declared_key)
     struct buf lines = {0}, replies = {0};
 
     begin(5);
+    SAYS(sim, 0, "CONFIG SET pipeline-order none", "+OK\r\n");
     for (uint32_t i = 0; i < 40; i++) {
         buf_must_printf(
             &lines,

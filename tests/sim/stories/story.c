@@ -4,6 +4,8 @@
 #include "sim/stories/story.h"
 
 #include "cluster/replication/host/sets.h"
+#include "node/inside.h"
+#include "node/services/settings/feature.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,6 +69,19 @@ struct sim *
 ring_of(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
 {
     return ring_with_logs(ring, nodes, seed, NULL);
+}
+
+struct sim *
+ring_at_level_12(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
+{
+    static struct sim_ring old;
+    struct sim *sim;
+
+    old = *ring;
+    old.has_level_12 = true;
+    sim = ring_of(&old, nodes, seed);
+    cr_assert(feature_level(sim_node(sim, 0)->ring) == FEATURE_LEVEL_12);
+    return sim;
 }
 
 struct sim *

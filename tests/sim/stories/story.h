@@ -41,6 +41,10 @@ void becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms);
 void is_equal(struct sim *sim, uint32_t nodes);
 /* A ring that is up; SIM_NOISY=1 in the environment prints its logs. */
 struct sim *ring_of(const struct sim_ring *ring, uint32_t nodes, uint64_t seed);
+/* The same at feature level 12, which has ranks and the short commit in place
+ * of windows. Only one may exist at a time. */
+struct sim *ring_at_level_12(const struct sim_ring *ring, uint32_t nodes,
+                             uint64_t seed);
 /* The same of nodes that keep a log; it outlives the world. */
 struct sim *ring_with_logs(const struct sim_ring *ring, uint32_t nodes,
                            uint64_t seed, const struct sim_log *log);

@@ -4,10 +4,6 @@
  */
 #include "sim/swarms/chain_clients.h"
 
-#include "storage/store/lookup.h"
-#include "storage/store/reclaim.h"
-#include "storage/store/tier.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -324,26 +320,10 @@ add_expiring(struct chain_clients *all, uint32_t key)
 static void
 spill(struct chain_clients *all, uint32_t number)
 {
-    struct sim *sim = all->world->sim;
     struct buf name = {0};
 
     expand(&name, "A", (uint32_t[]){number, number});
-    for (uint32_t i = 0; i < all->world->nodes; i++) {
-        struct store *store;
-        struct store_key key;
-        struct found found;
-
-        if (!sim_is_up(sim, i) || sim_log(sim, i) == NULL || roll(all, 4) == 0)
-            continue;
-        sim_finish_turns(sim, i);
-        store = sim_store(sim, i);
-        key = store_key(store, 0, buf_bytes(&name));
-        store_lock(store, key.slot);
-        found = lookup_key(store, &key);
-        if (found.place.bucket != NULL)
-            all->spilled += disk_tier_spill(store, &found);
-        store_unlock(store, key.slot);
-    }
+    all->spilled += ordered_spill(all->world, buf_bytes(&name));
     buf_deinit(&name);
 }
 

@@ -26,17 +26,6 @@ count_sets(const struct ordered_world *world)
     return sets_status(sim_sets(world->sim, 0))->total;
 }
 
-/* Nothing is in the page cache, so commands wait for their values. */
-static void
-attach_disk(const struct ordered_world *world, uint32_t node)
-{
-    if (world->log == NULL) return;
-    disk_tier_attach(
-        sim_store(world->sim, node),
-        &(struct disk_tier_io){.read = disk_read_place,
-                               .self = sim_disk(world->sim, node)});
-}
-
 static void
 stall_a_link(const struct ordered_world *world)
 {
@@ -77,7 +66,7 @@ fail_primary(struct ordered_world *world)
     sim_heal(sim);
     if (sim_is_up(sim, node)) return;
     sim_start(sim, node);
-    attach_disk(world, node);
+    ordered_attach_disk(world, node);
 }
 
 static void
@@ -87,7 +76,7 @@ divide(struct ordered_world *world, struct chain_clients *clients)
 
     world->disturbed |= 1U << 3;
     sim_start(world->sim, 3);
-    attach_disk(world, 3);
+    ordered_attach_disk(world, 3);
     while (count_sets(world) == 1 && sim_now_ms(world->sim) < end_ms)
         chain_clients_work(clients, 1);
     if (count_sets(world) == 1) ordered_fail(world, "the ring has not divided");
@@ -118,7 +107,7 @@ run_seed(struct ordered_world *world, struct chain_clients *clients,
     if (divides) sim_set_setting(world->sim, SETTING_PIPELINE_ORDER, "strict");
     if (count_sets(world) != 1) ordered_fail(world, "the ring is divided");
     for (uint32_t i = 0; i < started; i++)
-        attach_disk(world, i);
+        ordered_attach_disk(world, i);
     chain_clients_start(clients, world);
     for (uint32_t i = 0; i < 2; i++) {
         stall_a_link(world);

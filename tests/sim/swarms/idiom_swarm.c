@@ -184,6 +184,7 @@ run_seed(struct plain *tally, uint64_t seed, struct idioms_config options,
     config.nodes = world.config.nodes = seed % 2 == 0 ? 3 : 5;
     /* By chance alone, a dozen seeds often omit an idiom. */
     world.config.sure = (enum idiom)(seed / 2 % IDIOMS);
+    ring.has_level_12 = seed % 4 == 3; /* only there do ranks keep the order */
     config.workers = 1 + roll(&world, 2);
     config.cut_one_in = 4 * roll(&world, 2);
     ring.is_strict = roll(&world, 4) == 0;

@@ -136,6 +136,7 @@ change(struct settings *settings, enum setting id)
         "200",
         "2000",
         "strict",
+        "loose",
         "refuse",
         "siblings",
         "safe",

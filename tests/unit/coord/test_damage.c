@@ -158,7 +158,20 @@ CASE(damage, every_command_is_still_answered)
               1u << FRAME_REQUEST | 1u << FRAME_REPLY | 1u << FRAME_LEASE);
 }
 
+static void
+send_unordered_reads(struct pump *pump)
+{
+    for (uint32_t i = 0; i < PUMP_NODES; i++)
+        pump->clients[i].session->client.is_unordered = true;
+    send_reads(pump);
+}
+
+CASE(damage, every_unordered_read_is_still_answered)
+{
+    run_seeds(send_unordered_reads, 1u << FRAME_READS | 1u << FRAME_REPLY);
+}
+
 CASE(damage, every_read_at_a_lease_holder_is_still_answered)
 {
-    run_seeds(send_reads, 1u << FRAME_READS | 1u << FRAME_REPLY);
+    run_seeds(send_reads, 1u << FRAME_PROVEN_READS | 1u << FRAME_REPLY);
 }

@@ -417,9 +417,11 @@ CASE(diagnosis, of_the_failures_only_a_stuck_transaction_decides_the_verdict)
     bed_init(&bed, "abc");
     expect_verdict(&bed, "HEALTHY", "");
     bed.input.stuck_transactions = 1;
-    expect_verdict(&bed, "NOT HEALTHY", "1 prepared transaction is stuck");
+    expect_verdict(&bed, "NOT HEALTHY",
+                   "1 prepared transaction or hold is stuck");
     bed.members[1].is_reachable = bed.members[2].is_reachable = false;
-    expect_verdict(&bed, "NOT HEALTHY", "1 prepared transaction is stuck");
+    expect_verdict(&bed, "NOT HEALTHY",
+                   "1 prepared transaction or hold is stuck");
     bed.input.stuck_transactions = 0;
     expect(&bed, "fail on all keys");
     expect_verdict(&bed, "HEALTHY", "");

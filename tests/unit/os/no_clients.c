@@ -73,6 +73,13 @@ worker_is_tight(const struct worker *worker)
 }
 
 bool
+worker_mostly_forwards(const struct worker *worker)
+{
+    (void)worker;
+    return false;
+}
+
+bool
 worker_has_backlog(const struct worker *worker)
 {
     (void)worker;

@@ -124,6 +124,14 @@ def test_the_log_says_when_a_refusal_ends(start_node):
     wait_for(lambda: "accepts writes again" in node.log())
 
 
+def has_deleted(node, key):
+    """Between two attempts at a rewrite, the log may take the DEL at once."""
+    try:
+        return node.call("DEL", key) == 1
+    except redis.ResponseError as error:
+        return "command ran" in str(error)
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("cure", ["delete", "enlarge"])
 def test_no_reply_waits_for_a_value_beyond_the_disk(make_node, cure):
@@ -136,7 +144,7 @@ def test_no_reply_waits_for_a_value_beyond_the_disk(make_node, cure):
         repeat_until("MISCONF", lambda _: node.call("INCR", "kept"))
         assert node.call("GET", "kept") == "1"
         if cure == "delete":
-            repeat_until("command ran", lambda _: node.call("DEL", "large"))
+            wait_for(lambda: has_deleted(node, "large"))
         else:
             run("mount", "-o", "remount,size=200m", node.dir, check=True)
         client = node.client()

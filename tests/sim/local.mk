@@ -273,6 +273,7 @@ tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \
 tests_sim_chain_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_chain_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/exact_swarm
+unsanitized_programs += tests/sim/exact_swarm
 tests_sim_exact_swarm_SOURCES = tests/sim/swarms/exact_swarm.c \
 	tests/sim/swarms/exact_check.c tests/sim/swarms/exact_clients.c \
 	tests/sim/swarms/exact_graph.c tests/sim/swarms/exact_history.c \

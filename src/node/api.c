@@ -3,6 +3,7 @@
  * file can use them without a cycle.
  */
 #include "node/inside.h"
+#include "node/reports/mistakes.h"
 
 #include "base/memory.h"
 
@@ -43,6 +44,18 @@ struct catalog *
 node_catalog(const struct node *node)
 {
     return node->catalog;
+}
+
+struct mistakes *
+node_mistakes(const struct node *node)
+{
+    return node->mistakes;
+}
+
+void
+node_set_mistakes(struct node *node, struct mistakes *mistakes)
+{
+    node->mistakes = mistakes;
 }
 
 struct ring *
@@ -99,6 +112,12 @@ struct coord *
 worker_coord(const struct worker *worker)
 {
     return worker->coord;
+}
+
+struct upkeep_log *
+log_upkeep_of(const struct worker *worker)
+{
+    return &worker->node->log_upkeep;
 }
 
 uint32_t

@@ -15,11 +15,10 @@
 #include "node/links/bus.h"
 #include "node/messages/messages.h"
 #include "node/node.h"
+#include "node/storage/log_upkeep.h"
 #include "node/storage/wait_sync.h"
 #include "node/time/ring_time.h"
-#include "storage/persist/compaction.h"
 #include "storage/persist/disk_tier.h"
-#include "storage/persist/rewrite.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */
@@ -101,40 +100,6 @@ struct worker {
     struct service_time times[64]; /* by row of services.c */
 };
 
-enum log_state {
-    LOG_IDLE,
-    LOG_CLEANING,
-    LOG_RESCUING, /* what has its place in a damaged segment is written again */
-    LOG_REWRITING,
-};
-
-/* Keeping the log small: worker 0. */
-struct upkeep_log {
-    const struct log *log; /* what follows is about it; another one, or none:
-                            * all begins anew */
-    enum log_state state;
-    struct compaction clean;
-    struct log_rewrite rewrite;
-    struct log_rewrite missed; /* a slot of which the log lacks something */
-    bool has_missed;
-    int64_t next_ms;       /* monotonic: of the next slice */
-    uint64_t steps;        /* granted by go_on(), and not yet done */
-    uint64_t clean_below;  /* BGREWRITEAOF: until these segments are gone */
-    int64_t search_ms;     /* for room on a full disk: not again before */
-    uint64_t search_until; /* in the segments up to there */
-    /* disk-max-bytes: disk_limit.c */
-    bool is_short; /* cleaning is due whatever else says */
-    bool
-        evicts_disk_values; /* and what is on disk alone is not worth keeping */
-    bool is_stuck;          /* that did not help */
-    uint32_t in_vain;       /* ticks or segments without progress */
-    uint64_t was_live;      /* at the last tick */
-    uint64_t peer_capacity; /* see peer_disks.h */
-    int64_t peer_capacity_due_ms;
-    bool is_crowded;  /* other files leave it less space than other owners */
-    bool lacks_space; /* and that is about to run out */
-};
-
 struct node {
     struct cmd_shared shared;
     struct node_effects effects;
@@ -146,9 +111,7 @@ struct node {
     struct upkeep_log log_upkeep;
     _Atomic uint32_t own_number;     /* in the ring, for client ids */
     _Atomic bool has_repaired_floor; /* messages.c */
-    _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
-    uint64_t told_unreadable;   /* log.c: store_unreadable() */
-    int64_t tell_unreadable_ms; /* not again before */
+    _Atomic uint32_t loads; /* node_begin_load calls that have not ended */
 
     struct mistakes *mistakes; /* the server's; may be NULL */
 };
@@ -161,10 +124,6 @@ void inside_post(struct worker *worker, uint32_t to, struct message *message);
 void inside_post_again(struct worker *worker);
 /* Rouse the workers that coord_workers_to_wake() names. */
 void ring_rouse_waiters(struct worker *worker);
-
-/* disk_limit.c: each tick, worker 0; the log, and what lives in it */
-void disk_limit_tick(struct worker *worker, const struct log_stats *stats,
-                     uint64_t live_bytes);
 
 /* flush.c */
 void host_flush(struct cmd_call *call, int32_t db);
@@ -180,7 +139,6 @@ void hold_forget(struct worker *worker, struct session *session);
 void hold_release(struct worker *worker);
 void log_turn(struct worker *worker);
 void log_turn_end(struct worker *worker);
-extern const struct service log_service;
 int64_t log_deadline_ms(const struct worker *worker);
 
 /* ---- a ring ---- */

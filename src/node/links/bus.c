@@ -180,7 +180,7 @@ on_refused(struct worker *worker, struct bus_link *link)
         if (base->is_caller) note_own_seed(worker, link);
         return;
     }
-    /* A partition times out every handshake. mistakes.c reports that once. */
+    /* A partition times out every handshake. link_mistakes.c reports it. */
     if (base->refusal != LINK_REFUSED_TIME)
         ring_log_refusal(worker->node->ring, link);
     atomic_fetch_add(&worker->node->ring->failures.refusals, 1);

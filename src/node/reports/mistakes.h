@@ -31,6 +31,10 @@ struct mistakes_host {
     struct reload *files; /* NULL: the node has none */
 };
 
+/* The node keeps the result of mistakes_start(), or NULL (node/api.c). */
+struct mistakes *node_mistakes(const struct node *node);
+void node_set_mistakes(struct node *node, struct mistakes *mistakes);
+
 /* Before the workers start. The host is copied. Release the result with
  * mem_free() after the node. */
 struct mistakes *mistakes_start(struct node *node,

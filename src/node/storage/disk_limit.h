@@ -8,8 +8,10 @@
 
 struct cmd_shared;
 struct log_config;
+struct log_stats;
 struct node;
 struct upkeep_log;
+struct worker;
 
 /* Choose the size of a tier's segments, and of its whole log before writers
  * wait for compaction. `file_system_bytes` is 0 if unknown. `pending_bytes` is
@@ -27,6 +29,9 @@ uint64_t disk_limit_reported_capacity(const struct cmd_shared *shared);
 /* Return a warning if the disk limits a cache or will soon refuse writes, or
  * else NULL. `free_bytes` is the free space in `dir`. For worker 0. */
 const char *disk_limit_warning(const struct node *node, uint64_t free_bytes);
+/* Call it in each tick of worker 0. */
+void disk_limit_tick(struct worker *worker, const struct log_stats *stats,
+                     uint64_t live_bytes);
 /* Call it when compaction has finished a segment. */
 void disk_limit_note_compacted(struct upkeep_log *upkeep);
 

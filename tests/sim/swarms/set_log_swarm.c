@@ -418,7 +418,7 @@ trouble_disk(struct world *world)
         errors[LOG_TASK_REMOVE] = roll(world, 4) == 0 ? EIO : 0;
 }
 
-/* ---- the log's upkeep, as in node/storage/log.c ---- */
+/* ---- the log's upkeep, as in node/storage/log_upkeep.c ---- */
 
 static void
 write_missed(struct world *world)

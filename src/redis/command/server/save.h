@@ -7,7 +7,7 @@
  *                                        room to begin with, at the moment
  *
  * Who has taken it to ASKED begins it; WAITS and RUNS are looked after by
- * worker 0 (node/storage/log.c). On a node without a log every save WAITS,
+ * worker 0 (node/storage/). On a node without a log every save WAITS,
  * while node/storage/save.c opens one for it and all keys are written there.
  */
 #ifndef REDIS_COMMAND_SERVER_SAVE_H

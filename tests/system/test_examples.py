@@ -12,14 +12,14 @@ from harness import SERVER, TOP, run
 from test_docs import DOCS, Addresses, remove_with_daemons
 
 PAGES = {path.name: path.read_text() for path in (
-    DOCS / "first-ring.md", *sorted(DOCS.glob("reference/*.md")))}
+    DOCS / "first-ring.md", DOCS / "install.md", DOCS / "runbook.md",
+    *sorted(DOCS.glob("reference/*.md")))}
 # Output that depends on chance, besides times and sizes.
 VARIES = {
     "autoscaling.md": ["no change is needed"],
     "commands.md": ["primary|owner"],
     "connecting.md": ['"6379"'],
-    "latency.md": [r"127.0.0.1:\d{5}", r"on \d'", "No key stands out.",
-                   "No clients.", "^None."],
+    "latency.md": [r"127.0.0.1:\d{5}", r"on \d'"],
     "server-view.md": [r"fd=\d+"],
     "sizing.md": ["148|156"]}  # after migration.md, whose export is a backup
 # By default, a page with its own servers waits for --full.

@@ -83,8 +83,7 @@ def boot(root):
     for script in "package_guest", "package_guest_hosts":
         shutil.copy(TOP / "tests/system" / script, root.file("/root"))
     root.write("/root/manual",
-               code_blocks("reference/deployment.md", "Run under systemd",
-                           "sh")[0])
+               code_blocks("install.md", "Run under systemd", "bash")[0])
     root.write("/etc/systemd/system/guest.service", UNIT)
     kernel, = root.path.glob("boot/vmlinuz-*")
     initrd, = root.path.glob("boot/initrd.img-*")

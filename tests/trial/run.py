@@ -23,7 +23,7 @@ RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
 RETRIED = ("NOSCRIPT", "UNKNOWN_CLIENT")
 # Both refuse CLIENT MAINT_NOTIFICATIONS by default, but in different words.
 ON_REDIS = {("CLIENT", "maintenance"): ("CLIENT", "unknown")}
-# Buffers that may exceed maxmemory; see utils/docs/reference/operations.md.
+# Buffers that may exceed maxmemory; see utils/docs/runbook.md.
 BUFFER_BYTES = 34 * MB
 
 

@@ -140,7 +140,7 @@ static const struct {
          RING,
          {"", ""},
          "no majority ($0 of $1 members up), so no node can join or leave; see "
-         "\"Recover from a lost majority\" in reference/membership.md"},
+         "\"Recover from a lost majority\" in runbook.md"},
 };
 
 const char *

@@ -50,6 +50,8 @@ struct import {
 /* Run `export URL`, and return the exit code. */
 int import_run_reversed(const struct ctl *ctl);
 void import_deinit(struct import *import);
+/* Print the result, and return the exit code. */
+int import_report(const struct import *import);
 
 /* The nodes' total of evicted keys; 0 in a dry run, and negative if unknown. */
 int64_t import_count_evictions(const struct import *import);

@@ -1,45 +1,20 @@
 #include "node/storage/save.h"
 
 #include "base/log_line.h"
-#include "cluster/replication/host/sets.h"
 #include "config/choices.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/stop.h"
-#include "node/storage/disk_limit.h"
+#include "node/storage/saving.h"
 #include "redis/command/server/save.h"
 #include "redis/command/server/save_rules.h"
 #include "storage/log/room.h"
-
-enum { ASK_AGAIN_MS = 5000 };
-/* A disk is slow once writers have waited for three seconds, with short gaps.
- */
-enum { WAIT_WEIGHT = 2, SLOW_SCORE = 60, SLOW_SCORE_MAX = 100 };
 
 enum stop_request {
     NO_STOP,
     STOP_IF_SAVED,
     STOP_ANYWAY,
     STOP_DECIDED, /* too late for SHUTDOWN ABORT */
-};
-
-struct saving {
-    struct log_request request;
-    _Atomic int stop;               /* enum stop_request of save.c */
-    _Atomic bool is_stop_with_save; /* SHUTDOWN SAVE in a ring */
-    _Atomic bool is_recovering;     /* from an implied log */
-    _Atomic bool needed_log;        /* at the last tick */
-    bool began_with_log;            /* an implied one */
-    enum save_obstacle directory;
-    _Atomic bool has_fewer_copies; /* some prefix, than the ring */
-    _Atomic bool is_refilling;     /* it began empty, and is not yet in sync */
-    _Atomic bool lacks_space;      /* its log, during that refill */
-    _Atomic int error;
-    /* Worker 0. */
-    uint32_t wait_score; /* rises in ticks that find writers waiting */
-    bool is_disk_slow;
-    bool is_for_stop;     /* the end of the present save decides on the stop */
-    int64_t ask_again_ms; /* for a log that could not be opened */
 };
 
 /* One worker's sessions that wait for a save. */
@@ -53,231 +28,10 @@ savers_of(const struct worker *worker)
     return worker_state(worker, SERVICE_SAVE);
 }
 
-static struct saving *
-state_of(const struct node *node)
-{
-    return node_state(node, SERVICE_SAVE);
-}
-
-bool
-save_was_in_ring(const struct node *node)
-{
-    return node_ring(node) != NULL &&
-           members_count(ring_members(node_ring(node))) > 1;
-}
-
-bool
-save_is_in_ring(const struct node *node)
-{
-    return node_ring(node) != NULL && ring_is_active(node_ring(node));
-}
-
 static bool
 move(struct saving *saving, int from, enum stop_request to)
 {
     return atomic_compare_exchange_strong(&saving->stop, &from, (int)to);
-}
-
-/* ---- the implied log ---- */
-
-static bool
-has_appendonly(const struct node *node)
-{
-    return settings_int(node_shared(node)->settings, SETTING_APPENDONLY) != 0;
-}
-
-void
-save_begin_with_log(struct node *node)
-{
-    state_of(node)->began_with_log = true;
-    atomic_store(&state_of(node)->is_recovering, true);
-    atomic_store(&state_of(node)->needed_log, true);
-}
-
-void
-save_begin_empty(struct node *node)
-{
-    atomic_store(&state_of(node)->is_refilling, true);
-}
-
-void
-save_limit_directory(struct node *node, enum save_obstacle obstacle)
-{
-    state_of(node)->directory = obstacle;
-}
-
-enum save_obstacle
-save_obstacle(const struct node *node)
-{
-    const struct settings *settings = node_shared(node)->settings;
-    const struct saving *saving = state_of(node);
-    bool is_chosen = settings_is_set(settings, SETTING_SAVE);
-    bool is_in_ring = save_is_in_ring(node);
-
-    /* Only snapshots need links, so a log that was asked for is kept. */
-    if (saving->directory != SAVE_UNHINDERED &&
-        (saving->directory != SAVE_NO_LINKS ||
-         !(saving->began_with_log || (is_in_ring && is_chosen))))
-        return saving->directory;
-    if (!is_in_ring || is_chosen) return SAVE_UNHINDERED;
-    if (!save_rules_imply_log(settings)) return SAVE_LOG_DECLINED;
-    return atomic_load(&saving->has_fewer_copies) ? SAVE_FEWER_COPIES
-                                                  : SAVE_UNHINDERED;
-}
-
-static bool
-has_rules(const struct node *node)
-{
-    return atomic_load(&node_shared(node)->log_facts.can_open) &&
-           save_rules_exist(node_shared(node)->settings) &&
-           save_obstacle(node) == SAVE_UNHINDERED;
-}
-
-/* A single node keeps the log that it began with, unless it is told to take
- * snapshots and can. */
-static bool
-keeps_first_log(const struct node *node)
-{
-    const struct saving *saving = state_of(node);
-
-    return saving->began_with_log &&
-           (saving->directory == SAVE_NO_LINKS ||
-            !settings_is_set(node_shared(node)->settings, SETTING_APPENDONLY));
-}
-
-bool
-save_needs_log(const struct node *node)
-{
-    const struct saving *saving = state_of(node);
-
-    return atomic_load(&saving->is_stop_with_save) ||
-           atomic_load(&saving->is_recovering) ||
-           ((save_is_in_ring(node) || keeps_first_log(node)) &&
-            has_rules(node));
-}
-
-bool
-save_needed_log(const struct node *node)
-{
-    return atomic_load(&state_of(node)->needed_log);
-}
-
-bool
-save_is_log_useless(const struct node *node)
-{
-    return atomic_load(&state_of(node)->lacks_space) &&
-           settings_is_computed(node_shared(node)->settings,
-                                SETTING_APPENDONLY);
-}
-
-bool
-save_is_disk_slow(const struct node *node)
-{
-    return state_of(node)->is_disk_slow;
-}
-
-/* Return true if the commit log has all keys, and the next start loads it. */
-static bool
-has_whole_log(const struct node *node)
-{
-    const struct log_facts *facts = &node_shared(node)->log_facts;
-    const struct log *log = atomic_load(&node_shared(node)->log);
-
-    return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
-           !atomic_load(&facts->is_on_demand) &&
-           !atomic_load(&facts->is_partial);
-}
-
-/* Until then, the log may be all that the ring has of some keys. */
-static bool
-has_recovered(const struct node *node)
-{
-    const struct sets_status *status;
-
-    if (atomic_load(&node_shared(node)->is_loading)) return false;
-    if (!save_is_in_ring(node)) return true;
-    status = sets_status(ring_sets(node_ring(node)));
-    return status->total > 0 && status->map_epoch > 0 && status->unsettled == 0;
-}
-
-/* Follow how the node's first sync goes, and how fast its disk is. */
-static void
-watch_log(struct node *node)
-{
-    const struct cmd_shared *shared = node_shared(node);
-    struct saving *saving = state_of(node);
-    const struct log *log = atomic_load(&shared->log);
-    bool is_kept = log != NULL && !atomic_load(&shared->log_facts.is_on_demand);
-    bool is_full = is_kept && (!log_may_write(log) || !log_may_grow(log));
-
-    /* A full log would keep the node from recovering for ever. */
-    if (atomic_load(&saving->is_recovering) &&
-        (has_recovered(node) || (is_full && save_is_in_ring(node))))
-        atomic_store(&saving->is_recovering, false);
-    if (atomic_load(&saving->is_refilling)) {
-        if (!is_full && has_recovered(node)) {
-            atomic_store(&saving->is_refilling, false);
-            atomic_store(&saving->lacks_space, false);
-        } else if (is_full ||
-                   (is_kept && disk_limit_warning(node, UINT64_MAX) != NULL)) {
-            /* An operator may roll back as soon as the status warns. */
-            atomic_store(&saving->lacks_space, true);
-        }
-    }
-    /* A disk tier is meant to run at the speed of its disk. */
-    if (is_kept && !is_full && log_is_behind(log) &&
-        settings_int(shared->settings, SETTING_DISK_MAX_BYTES) == 0) {
-        saving->wait_score =
-            (uint32_t)min_u64(saving->wait_score + WAIT_WEIGHT, SLOW_SCORE_MAX);
-    } else if (saving->wait_score > 0) {
-        saving->wait_score--;
-    }
-    saving->is_disk_slow =
-        saving->wait_score >= (saving->is_disk_slow ? 1 : SLOW_SCORE);
-}
-
-static bool
-has_fewer_copies(struct ring *ring)
-{
-    const struct prefixes *prefixes = atomic_load(&ring_shared(ring)->prefixes);
-    uint32_t copies;
-
-    if (prefixes == NULL || !atomic_load(&ring_view(ring)->is_lean))
-        return false;
-    lock_take(ring_lock(ring));
-    copies = ring_replicas_total(ring_replicas(ring));
-    lock_drop(ring_lock(ring));
-    for (uint32_t i = 0; i < prefixes->count; i++) {
-        if (prefixes->rules[i].copies != 0 &&
-            prefixes->rules[i].copies < copies)
-            return true;
-    }
-    return false;
-}
-
-static void
-imply_log(struct worker *worker)
-{
-    struct node *node = worker_node(worker);
-    struct saving *saving = state_of(node);
-    bool needs_log, has_joined = false;
-
-    if (save_is_in_ring(node)) {
-        has_joined =
-            atomic_exchange(&node_shared(node)->log_facts.is_reloaded, false);
-        atomic_store(&saving->has_fewer_copies,
-                     has_fewer_copies(node_ring(node)));
-    }
-    watch_log(node);
-    if (atomic_load(&node_shared(node)->loading.is_on)) return;
-    needs_log = save_needs_log(node);
-    if (!has_joined && needs_log == atomic_load(&saving->needed_log) &&
-        (!needs_log || has_appendonly(node) ||
-         worker_env(worker)->now_ms < saving->ask_again_ms))
-        return;
-    atomic_store(&saving->needed_log, needs_log);
-    saving->ask_again_ms = worker_env(worker)->now_ms + ASK_AGAIN_MS;
-    node_effects(node)->config_changed(node_effects(node)->self, SETTING_SAVE);
 }
 
 /* ---- requests ---- */
@@ -285,26 +39,26 @@ imply_log(struct worker *worker)
 void
 save_note_error(struct node *node, int error)
 {
-    atomic_store(&state_of(node)->error, error);
+    atomic_store(&saving_of(node)->error, error);
 }
 
 int
 save_error(const struct node *node)
 {
-    return atomic_load(&state_of(node)->error);
+    return atomic_load(&saving_of(node)->error);
 }
 
 /* Return true if a stop saves to the commit log, not to a snapshot. */
 static bool
 saves_to_log(const struct node *node)
 {
-    return save_is_in_ring(node) || has_appendonly(node);
+    return save_is_in_ring(node) || saving_has_appendonly(node);
 }
 
 bool
 save_is_stopping(const struct node *node)
 {
-    return atomic_load(&state_of(node)->stop) != NO_STOP;
+    return atomic_load(&saving_of(node)->stop) != NO_STOP;
 }
 
 static bool
@@ -317,9 +71,10 @@ must_save(const struct node *node, int64_t options)
         return false;
     if (save_is_log_useless(node) && !(options & SHUTDOWN_SAVE)) return false;
     /* A log that was just turned on still lacks keys. */
-    if (has_appendonly(node)) return atomic_load(&shared->log_facts.is_partial);
+    if (saving_has_appendonly(node))
+        return atomic_load(&shared->log_facts.is_partial);
     if (save_is_in_ring(node)) {
-        return ((options & SHUTDOWN_SAVE) || has_rules(node)) &&
+        return ((options & SHUTDOWN_SAVE) || saving_has_rules(node)) &&
                atomic_load(&shared->log_facts.can_open);
     }
     return options & SHUTDOWN_SAVE ? save_rules_can_apply(shared)
@@ -332,15 +87,15 @@ save_before_stop(struct node *node, int64_t options)
     bool is_needed = must_save(node, options);
 
     if ((options & SHUTDOWN_SAVE) && save_is_in_ring(node) &&
-        (is_needed || has_appendonly(node)))
-        atomic_store(&state_of(node)->is_stop_with_save, true);
+        (is_needed || saving_has_appendonly(node)))
+        atomic_store(&saving_of(node)->is_stop_with_save, true);
     if (!is_needed) return false;
-    if (move(state_of(node), NO_STOP, STOP_IF_SAVED))
+    if (move(saving_of(node), NO_STOP, STOP_IF_SAVED))
         log_line(LOG_LEVEL_NOTICE,
                  saves_to_log(node) ? "Writing the commit log before stopping"
                                     : "Saving a snapshot before stopping");
     if (options & SHUTDOWN_FORCE)
-        (void)move(state_of(node), STOP_IF_SAVED, STOP_ANYWAY);
+        (void)move(saving_of(node), STOP_IF_SAVED, STOP_ANYWAY);
     return true;
 }
 
@@ -358,7 +113,7 @@ can_save(const struct node *node, int64_t options)
 {
     return atomic_load(&node_shared(node)->loading.is_on) ||
            save_rules_can_apply(node_shared(node)) ||
-           must_save(node, options) || has_whole_log(node);
+           must_save(node, options) || saving_has_whole_log(node);
 }
 
 void
@@ -397,7 +152,7 @@ save_stop_command(struct cmd_call *call)
 void
 save_abort_command(struct cmd_call *call)
 {
-    struct saving *saving = state_of(worker_node(worker_of_call(call)));
+    struct saving *saving = saving_of(worker_node(worker_of_call(call)));
 
     if (move(saving, STOP_IF_SAVED, NO_STOP) ||
         move(saving, STOP_ANYWAY, NO_STOP)) {
@@ -448,20 +203,20 @@ is_saving_for_stop(const struct node *node)
     const struct log *log = atomic_load(&node_shared(node)->log);
 
     if (save_state(node_shared(node)) != SAVE_NONE) return true;
-    return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
-           !log_refuses_large(log) && !has_whole_log(node);
+    return saving_has_appendonly(node) && log != NULL && log_error(log) == 0 &&
+           !log_refuses_large(log) && !saving_has_whole_log(node);
 }
 
 static void
 advance_stop(struct worker *worker)
 {
     struct node *node = worker_node(worker);
-    struct saving *saving = state_of(node);
+    struct saving *saving = saving_of(node);
     struct log_facts *facts = &node_shared(node)->log_facts;
     int request = atomic_load(&saving->stop);
     bool has_log = saves_to_log(node);
-    bool is_saved =
-        has_log ? has_whole_log(node) : !atomic_load(&facts->save_failed);
+    bool is_saved = has_log ? saving_has_whole_log(node)
+                            : !atomic_load(&facts->save_failed);
 
     if (request == NO_STOP || request == STOP_DECIDED) {
         saving->is_for_stop = false;
@@ -530,7 +285,7 @@ save_tick(struct worker *worker)
     struct cmd_shared *shared = worker_shared(worker);
 
     if (worker_index(worker) == 0) {
-        imply_log(worker);
+        implied_log_tick(worker);
         advance_stop(worker);
         if (save_is_stopping(worker_node(worker)))
             atomic_store(&shared->log_facts.wants_cancel, false);
@@ -551,7 +306,7 @@ save_tick(struct worker *worker)
 struct log_request *
 save_log_request(const struct node *node)
 {
-    return &state_of(node)->request;
+    return &saving_of(node)->request;
 }
 
 void

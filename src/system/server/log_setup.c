@@ -20,7 +20,6 @@
 #include "system/os/disk/file_memory.h"
 #include "system/os/disk/log_space.h"
 #include "system/os/disk/snapshot_dir.h"
-#include "system/os/process/clock.h"
 #include "system/os/process/process.h"
 #include "system/server/wall_time.h"
 
@@ -60,8 +59,8 @@ log_setup_is_wanted(const struct log_setup *setup)
     return log_setup_is_kept(setup) || log_setup_has_tier(setup);
 }
 
-static enum log_policy
-policy(const struct log_setup *setup)
+enum log_policy
+log_setup_policy(const struct log_setup *setup)
 {
     static const enum log_policy policies[] = {
         [FSYNC_EVERYSEC] = LOG_SYNC_EVERYSEC,
@@ -97,8 +96,6 @@ log_setup_open_disk(struct log_setup *setup)
     return err;
 }
 
-/* ---- open, closed ---- */
-
 /* With save rules the next start must have the latest data, as in Redis. While
  * there is a log, only the log has that, whatever appendonly says by then. */
 static bool
@@ -111,8 +108,8 @@ is_next_source(const struct log_setup *setup)
 
 /* With appendonly no the log has only what memory has no room for, and the next
  * start removes it: not one that was kept, and whose directive got lost. */
-static void
-note_kept(const struct log_setup *setup)
+void
+log_setup_note_kept(const struct log_setup *setup)
 {
     if (setup->disk == NULL) return;
     /* The last snapshot is as outdated as after a flush. A closed log remains
@@ -217,9 +214,8 @@ empty_recovery(void)
     return recovery;
 }
 
-/* Give the replica sets a log that has none of their present records. */
-static void
-begin_ordered_log(struct log_setup *setup, bool is_filling)
+void
+log_setup_begin_ordered(struct log_setup *setup, bool is_filling)
 {
     struct set_recovery *recovery = empty_recovery();
 
@@ -254,7 +250,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
 {
     struct log_config config = {.position = setup->position,
                                 .damage = setup->damage,
-                                .policy = policy(setup)};
+                                .policy = log_setup_policy(setup)};
     uint32_t i;
 
     log_setup_skip_ids(setup, files, count);
@@ -280,7 +276,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
                        wall_time_ms(setup->node));
         setup->recovery = NULL;
     } else if (setup->is_ordered) {
-        begin_ordered_log(setup, setup->saved_end != 0);
+        log_setup_begin_ordered(setup, setup->saved_end != 0);
     }
     if (log_disk_start(log_setup_disk(setup), setup->log, moved, setup) !=
         ERR_OK) {
@@ -292,7 +288,7 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
         return ERR_SYSTEM;
     }
     if (setup->temporary == NULL) {
-        note_kept(setup);
+        log_setup_note_kept(setup);
         setup->has_last_snapshot = false;
         atomic_store(&log_setup_facts(setup)->is_on_demand, false);
     }
@@ -335,87 +331,6 @@ log_setup_make_temporary(struct log_setup *setup)
     return ERR_SYSTEM;
 }
 
-bool
-log_setup_open_temporary(struct log_setup *setup)
-{
-    bool is_open;
-
-    lock_take(&setup->lock);
-    if (setup->log == NULL && setup->load == NULL &&
-        log_setup_make_temporary(setup) == ERR_OK &&
-        log_setup_open(setup, NULL, 0, true) != ERR_OK)
-        log_setup_close(setup);
-    is_open = setup->log != NULL;
-    lock_drop(&setup->lock);
-    return is_open;
-}
-
-void
-log_setup_note_last_snapshot(struct log_setup *setup)
-{
-    setup->has_last_snapshot = true;
-    if (atomic_load(&log_setup_facts(setup)->is_reloaded))
-        snapshot_dir_note_single(setup->dir_fd, clock_wall_us() / 1000);
-}
-
-/* This run goes without that log, perhaps by mistake, so it is not deleted. */
-static void
-supersede_log(const struct log_setup *setup)
-{
-    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
-
-    if (store_count_all(node_shared(setup->node)->store) > 0 &&
-        rdb_load_has_segments(setup->settings, setup->dir_fd))
-        (void)log_disk_note_in(setup->dir_fd, name, LOG_DISK_SUPERSEDED);
-    mem_free(name);
-}
-
-void
-log_setup_note_snapshot(struct log_setup *setup)
-{
-    log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
-    save_note_error(setup->node, 0);
-    setup->has_last_snapshot = false;
-    if (!save_rules_can_apply(node_shared(setup->node))) return;
-    log_setup_note_last_snapshot(setup);
-    if (log_setup_is_wanted(setup)) return;
-    /* A start would prefer a log. */
-    if (save_rules_apply(node_shared(setup->node))) log_setup_discard(setup);
-    supersede_log(setup);
-}
-
-static void
-report_save(struct log_setup *setup)
-{
-    int64_t began_ms = atomic_load(&log_setup_facts(setup)->save_began_ms);
-    struct log_stats stats;
-    int error = log_error(setup->log);
-
-    if (began_ms <= setup->reported_save_ms) return; /* it served a backup */
-    setup->reported_save_ms = began_ms;
-    if (!atomic_load(&log_setup_facts(setup)->save_failed)) {
-        if (!atomic_load(&log_setup_facts(setup)->wants_cancel))
-            log_setup_note_snapshot(setup);
-        return;
-    }
-    log_stats(setup->log, &stats);
-    if (error == 0) error = stats.snapshot_error;
-    save_note_error(setup->node, error);
-    log_line(LOG_LEVEL_WARNING, "Cannot save a snapshot: %s",
-             strerror(error != 0 ? error : ENOSPC));
-}
-
-void
-log_setup_close_temporary(struct log_setup *setup)
-{
-    lock_take(&setup->lock);
-    if (setup->temporary != NULL && setup->log != NULL) {
-        report_save(setup);
-        log_setup_close(setup);
-    }
-    lock_drop(&setup->lock);
-}
-
 int
 log_setup_remove(struct log_setup *setup)
 {
@@ -455,155 +370,6 @@ log_setup_link_snapshot(struct log_setup *setup)
     if (err == ERR_OK) err = snapshot_dir_link(setup->dir_fd, name);
     mem_free(name);
     return err;
-}
-
-/* Return true if no snapshot has replaced the log that this run has closed. */
-static bool
-has_closed_log(const struct log_setup *setup)
-{
-    return setup->disk != NULL && !log_setup_has_tier(setup) &&
-           log_disk_has(setup->disk, LOG_DISK_IMPLIED);
-}
-
-/* Leave only the latest saved data in the log's directory, if there is any. */
-static int
-keep_saved_data(struct log_setup *setup)
-{
-    bool is_valid;
-
-    if (has_closed_log(setup)) return ERR_OK;
-    if (!setup->has_last_snapshot || log_setup_link_snapshot(setup) != ERR_OK)
-        return log_setup_remove(setup);
-    (void)log_disk_check(setup->disk, &is_valid);
-    return ERR_OK;
-}
-
-/* Return the place behind the saved data, or 0 if the log needs no filling. */
-static uint64_t
-find_saved_end(const struct log_setup *setup, const struct log_disk_file *files,
-               uint32_t count)
-{
-    if (count > 0)
-        return log_place(files[count - 1].id, files[count - 1].bytes);
-    if (store_count_all(node_shared(setup->node)->store) == 0) return 0;
-    return log_place(setup->next_id, 0);
-}
-
-/* From now on a start loads the log, which lacks keys until its rewrite ends.
- * So it begins with what a start would have loaded, and a crash returns to
- * that. The rewrite lists the keys of each slot, which drops those deleted
- * since. */
-int
-log_setup_open_new(struct log_setup *setup)
-{
-    struct log_disk_file *files = NULL;
-    uint32_t count = 0;
-    int err = keep_saved_data(setup);
-
-    if (err == ERR_OK) err = log_disk_list(setup->disk, &files, &count);
-    if (err == ERR_OK && setup->saved_end == 0)
-        setup->saved_end = find_saved_end(setup, files, count);
-    if (err == ERR_OK) err = log_setup_open(setup, files, count, true);
-    mem_free(files);
-    return err;
-}
-
-/* A disk tier's log is open already, and has all the keys. */
-static void
-follow_order(struct log_setup *setup)
-{
-    bool is_kept = settings_int(setup->settings, SETTING_APPENDONLY) != 0;
-
-    if (!node_has_ring(setup->node) || setup->is_ordered == is_kept) return;
-    setup->is_ordered = is_kept;
-    if (!is_kept) {
-        node_end_ordered_log(setup->node, wall_time_ms(setup->node));
-    } else if (log_setup_has_tier(setup) && setup->log != NULL) {
-        begin_ordered_log(setup, false);
-    }
-}
-
-void
-log_setup_follow_settings(struct log_setup *setup)
-{
-    follow_order(setup);
-    /* A save that still waits goes on with the new log. */
-    if (setup->temporary != NULL && log_setup_is_wanted(setup))
-        log_setup_close(setup);
-    if (!log_setup_is_wanted(setup)) {
-        if (setup->temporary == NULL) log_setup_close(setup);
-        note_kept(setup);
-    } else if (setup->log != NULL) {
-        log_set_policy(setup->log, policy(setup));
-        log_disk_kick(setup->disk);
-        note_kept(setup);
-    } else if (log_setup_open_new(setup) != ERR_OK &&
-               settings_compute(setup->settings, SETTING_APPENDONLY,
-                                bytes_str("no")) == ERR_OK) {
-        setup->is_implied = false;
-        follow_order(setup);
-        log_line(LOG_LEVEL_WARNING,
-                 "Cannot open the commit log; appendonly was reset to no");
-    }
-}
-
-void
-log_setup_imply(struct log_setup *setup, bool is_on)
-{
-    if (settings_compute(setup->settings, SETTING_APPENDONLY,
-                         bytes_str(is_on ? "yes" : "no")) != ERR_OK)
-        return;
-    setup->is_implied = is_on;
-    log_line(LOG_LEVEL_NOTICE,
-             is_on ? "appendonly is on, because the save rules keep this "
-                     "node's data in the commit log"
-                   : "appendonly is off again, because no save rule needs it");
-}
-
-static void
-follow_save_rules(struct log_setup *setup)
-{
-    if (atomic_load(&node_shared(setup->node)->loading.is_on)) return;
-    if (!save_needs_log(setup->node)) {
-        if (setup->is_implied && !save_needed_log(setup->node))
-            log_setup_imply(setup, false);
-    } else if (settings_int(setup->settings, SETTING_APPENDONLY) == 0 &&
-               atomic_load(&log_setup_facts(setup)->can_open)) {
-        log_setup_imply(setup, true);
-    }
-}
-
-void
-log_setup_changed(struct log_setup *setup, enum setting id)
-{
-    bool was_implied;
-
-    lock_take(&setup->lock);
-    was_implied = setup->is_implied;
-    if (id == SETTING_APPENDONLY) setup->is_implied = false;
-    follow_save_rules(setup);
-    /* who reads the log back looks at the settings in the end */
-    if (setup->load == NULL) log_setup_follow_settings(setup);
-    if (setup->load == NULL && save_is_in_ring(setup->node)) {
-        /* The snapshot would be outdated if the node were ever alone again. */
-        snapshot_dir_end_autoload(setup->dir_fd);
-        setup->has_last_snapshot = false;
-        if (was_implied && !log_setup_is_wanted(setup))
-            log_setup_discard(setup);
-    }
-    lock_drop(&setup->lock);
-}
-
-const char *
-log_setup_refusal(const struct log_setup *setup)
-{
-    if (!node_has_ring(setup->node) ||
-        setup->is_ordered ==
-            (settings_int(setup->settings, SETTING_APPENDONLY) != 0))
-        return NULL;
-    return atomic_load(&node_shared(setup->node)->loading.is_on)
-               ? "it cannot be changed while the data is being loaded"
-               : NULL;
 }
 
 void

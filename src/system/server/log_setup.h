@@ -1,6 +1,7 @@
 /*
- * log_setup.h - open and close the commit log, follow CONFIG SET, and provide
- * the temporary log of node/storage/save.h.
+ * log_setup.h - open and close the commit log, follow CONFIG SET
+ * (log_switch.c), and provide the temporary log of node/storage/save.h
+ * (log_snapshot.c).
  */
 #ifndef SYSTEM_SERVER_LOG_SETUP_H
 #define SYSTEM_SERVER_LOG_SETUP_H
@@ -74,7 +75,7 @@ void log_setup_close_temporary(struct log_setup *setup);
 /* The node is gone, too. */
 void log_setup_deinit(struct log_setup *setup);
 
-/* ---- For log_start, log_loader and log_stop ---- */
+/* ---- For the other log_ files ---- */
 
 struct log_facts *log_setup_facts(const struct log_setup *setup);
 /* Return the directory that the log is in, or is being loaded from. */
@@ -84,6 +85,7 @@ bool log_setup_is_kept(const struct log_setup *setup);
 bool log_setup_has_tier(const struct log_setup *setup);
 /* Return true if either of these two needs a log. */
 bool log_setup_is_wanted(const struct log_setup *setup);
+enum log_policy log_setup_policy(const struct log_setup *setup);
 
 /* The rest need the lock once other threads run. They log why they fail. */
 
@@ -99,6 +101,10 @@ void log_setup_skip_ids(struct log_setup *setup,
 WARN_UNUSED int log_setup_open(struct log_setup *setup,
                                const struct log_disk_file *files,
                                uint32_t count, bool is_new);
+/* Give the replica sets a log that has none of their present records. */
+void log_setup_begin_ordered(struct log_setup *setup, bool is_filling);
+/* Update the marker files, which tell the next start what to load. */
+void log_setup_note_kept(const struct log_setup *setup);
 /* Delete the log's files. */
 WARN_UNUSED int log_setup_remove(struct log_setup *setup);
 /* Delete a log that this run has opened and closed, with its markers. */

@@ -1,23 +1,16 @@
 #include "node/services/backup/backup.h"
 
-#include "base/ascii.h"
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "cluster/member/catalog.h"
 #include "cluster/replication/host/access.h"
 #include "cluster/replication/host/pause.h"
-#include "config/derived.h"
-#include "config/policy_name.h"
+#include "node/services/backup/ring_state.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "redis/command/acl/check.h"
-#include "redis/command/prefix.h"
-#include "redis/command/search/definitions.h"
 #include "redis/command/server/save.h"
-#include "redis/script/functions.h"
 #include "storage/log/room.h"
-#include "storage/store/eviction/policy.h"
 #include "storage/store/moving.h"
 #include "storage/store/replicate.h"
 
@@ -26,7 +19,6 @@
 enum {
     PAUSE_MAX_MS = 3000, /* if kula-ctl stalls */
     READ_BYTES = 256 * 1024,
-    BIRTH_BYTES = 8, /* before a user's rules in the catalog */
 };
 
 enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
@@ -363,197 +355,6 @@ run_read(struct cmd_call *call, struct backup *backup)
     buf_deinit(&part);
 }
 
-/* Unlike ACL LIST, this has neither requirepass nor an unchanged default user.
- */
-static void
-run_users(struct cmd_call *call, struct backup *backup)
-{
-    size_t count;
-    struct catalog_record **records =
-        catalog_list(node_catalog(node_of(call)), CATALOG_USERS, &count);
-
-    (void)backup;
-    reply_map(call->reply, (int64_t)count);
-    for (size_t i = 0; i < count; i++) {
-        struct wire_reader value = wire_reader(records[i]->value);
-
-        (void)wire_take(&value, BIRTH_BYTES);
-        reply_bulk(call->reply, records[i]->name);
-        reply_bulk(call->reply, wire_rest(&value));
-        catalog_release(records[i]);
-    }
-    mem_free(records);
-}
-
-/* Only a key's longest prefix counts, so any rule within a `compression no` is
- * an exception to it. Return the number of lines. `reply` may be NULL. */
-static uint32_t
-put_compression(struct reply *reply, const struct prefixes *prefixes)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++) {
-        const struct prefix_rule *rule = &prefixes->rules[i];
-        const struct prefix_rule *outer =
-            prefixes_find(prefixes, bytes_of(rule->name, rule->size - 1u));
-        struct buf line = {0};
-
-        if (rule->compression != PREFIX_COMPRESSION_NO &&
-            (outer == NULL || outer->compression != PREFIX_COMPRESSION_NO))
-            continue;
-        count++;
-        buf_must_printf(&line, "compression %s ",
-                        prefix_compression_name(rule->compression));
-        buf_must_add(&line, rule->name, rule->size);
-        if (reply != NULL) reply_bulk(reply, buf_bytes(&line));
-        buf_deinit(&line);
-    }
-    return count;
-}
-
-static void
-run_rules(struct cmd_call *call, struct backup *backup)
-{
-    const struct policy_rules *rules = policy_rules(call->store);
-    const struct prefixes *prefixes = atomic_load(&call->env->shared->prefixes);
-    struct buf line = {0};
-
-    (void)backup;
-    reply_array(call->reply, (rules != NULL ? rules->count : 0) +
-                                 put_compression(NULL, prefixes));
-    (void)put_compression(call->reply, prefixes);
-    for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
-        const struct policy_prefix *prefix = &rules->prefixes[i];
-
-        line.used = 0;
-        buf_must_printf(&line, "prefix %s ",
-                        policy_name_of(prefix->rule.policy));
-        buf_must_add(&line, prefix->name, prefix->size);
-        reply_bulk(call->reply, buf_bytes(&line));
-    }
-    for (uint32_t db = 0; rules != NULL && db < STORE_DBS; db++) {
-        if (rules->databases[db].is_set)
-            reply_bulkf(call->reply, "database %s %u",
-                        policy_name_of(rules->databases[db].policy), db);
-    }
-    buf_deinit(&line);
-}
-
-/* Return the number of lines. */
-static int64_t
-put_options(struct reply *reply, const struct prefix_rule *rule)
-{
-    struct buf text = {0}, line = {0};
-    int64_t count = 0;
-
-    prefix_rule_print(rule, &text);
-    for (struct bytes rest = buf_bytes(&text); rest.size > 0; count++) {
-        struct bytes option = ascii_take_until(&rest, ' ');
-        struct bytes value = ascii_take_until(&rest, ' ');
-
-        line.used = 0;
-        buf_must_printf(&line, "option %.*s %.*s ", (int)option.size,
-                        option.data, (int)value.size, value.data);
-        buf_must_add(&line, rule->name, rule->size);
-        reply_bulk(reply, buf_bytes(&line));
-    }
-    buf_deinit(&text);
-    buf_deinit(&line);
-    return count;
-}
-
-/* A default is left out, so that it follows the restored ring's size. */
-static void
-run_settings(struct cmd_call *call, struct backup *backup)
-{
-    static const enum setting saved[] = {
-        SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,
-        SETTING_QUORUM_MODE,        SETTING_SCOPE,
-        SETTING_SLOPPY_QUORUM,      SETTING_CONFLICT_POLICY,
-        SETTING_CONDITIONAL_WRITES, SETTING_MULTI_KEY_ISOLATION,
-        SETTING_PIPELINE_ORDER};
-    const struct settings *settings = call->env->shared->settings;
-    const struct prefixes *prefixes = atomic_load(&call->env->shared->prefixes);
-    size_t place = reply_defer(call->reply);
-    struct buf value = {0};
-    int64_t count = 0;
-
-    (void)backup;
-    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++)
-        count += put_options(call->reply, &prefixes->rules[i]);
-    for (size_t i = 0; i < ARRAY_LEN(saved); i++) {
-        if (!settings_is_set(settings, saved[i]) ||
-            settings_is_default(settings, saved[i]))
-            continue;
-        value.used = 0;
-        settings_show(settings, saved[i], &value);
-        reply_bulkf(call->reply, "setting %.*s %s", (int)value.used, value.data,
-                    settings_name(saved[i]));
-        count++;
-    }
-    reply_set_array(call->reply, place, count);
-    buf_deinit(&value);
-}
-
-static void
-run_user(struct cmd_call *call, struct backup *backup)
-{
-    struct catalog *catalog = node_catalog(node_of(call));
-    struct catalog_record *user =
-        catalog_get(catalog, CATALOG_USERS, call->args[2]);
-
-    (void)backup;
-    if (user != NULL) {
-        reply_status(call->reply, "defined");
-        catalog_release(user);
-    } else if (catalog_is_deleted(catalog, CATALOG_USERS, call->args[2])) {
-        reply_status(call->reply, "deleted");
-    } else {
-        reply_status(call->reply, "absent");
-    }
-}
-
-/* While search is off, the ring keeps its definitions, and so does a backup. */
-static void
-run_indexes(struct cmd_call *call, struct backup *backup)
-{
-    size_t count;
-    struct catalog_record **records =
-        definitions_list(call->env->shared, &count);
-    struct buf words = {0};
-
-    (void)backup;
-    reply_array(call->reply, (int64_t)count);
-    for (size_t i = 0; i < count; i++) {
-        words.used = 0;
-        definitions_describe(records[i], &words);
-        reply_bulk(call->reply, buf_bytes(&words));
-    }
-    buf_deinit(&words);
-    definitions_release(records, count);
-}
-
-/* For a node whose FUNCTION is renamed or disabled. */
-static void
-run_libraries(struct cmd_call *call, struct backup *backup)
-{
-    size_t count;
-    struct catalog_record **records =
-        catalog_list(node_catalog(node_of(call)), CATALOG_FUNCTIONS, &count);
-
-    (void)backup;
-    reply_array(call->reply, (int64_t)count);
-    for (size_t i = 0; i < count; i++) {
-        struct wire_reader functions;
-
-        reply_map(call->reply, 1);
-        reply_bulk_str(call->reply, "library_code");
-        reply_bulk(call->reply, functions_open(records[i]->value, &functions));
-        catalog_release(records[i]);
-    }
-    mem_free(records);
-}
-
 static void
 run_end(struct cmd_call *call, struct backup *backup)
 {
@@ -568,14 +369,22 @@ static const struct subcommand {
     const char *name;
     uint32_t arg_count;
     void (*run)(struct cmd_call *call, struct backup *backup);
+    void (*describe)(struct cmd_call *call); /* instead of `run` */
 } subcommands[] = {
-    {"begin", 2, run_begin},       {"drain", 2, run_drain},
-    {"pause", 2, run_pause},       {"cut", 2, run_cut},
-    {"resume", 2, run_resume},     {"files", 2, run_files},
-    {"read", 4, run_read},         {"users", 2, run_users},
-    {"rules", 2, run_rules},       {"indexes", 2, run_indexes},
-    {"settings", 2, run_settings}, {"user", 3, run_user},
-    {"end", 2, run_end},           {"libraries", 2, run_libraries},
+    {"begin", 2, .run = run_begin},
+    {"drain", 2, .run = run_drain},
+    {"pause", 2, .run = run_pause},
+    {"cut", 2, .run = run_cut},
+    {"resume", 2, .run = run_resume},
+    {"files", 2, .run = run_files},
+    {"read", 4, .run = run_read},
+    {"end", 2, .run = run_end},
+    {"users", 2, .describe = ring_state_users},
+    {"rules", 2, .describe = ring_state_rules},
+    {"settings", 2, .describe = ring_state_settings},
+    {"user", 3, .describe = ring_state_user},
+    {"indexes", 2, .describe = ring_state_indexes},
+    {"libraries", 2, .describe = ring_state_libraries},
 };
 
 static bool
@@ -632,13 +441,17 @@ backup_command(struct cmd_call *call)
         return;
     } else if (found->run == run_begin && !claim(call)) {
         reply_error(call->reply, BACKUP_BUSY);
-    } else if (found->run == run_user || found->run == run_libraries) {
-        found->run(call, NULL);
+    } else if (found->describe == ring_state_user ||
+               found->describe == ring_state_libraries) {
+        found->describe(call);
     } else if (!backup_is_owner(worker, session_of_call(call))) {
         reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
     } else {
         look_at_links(worker_node(worker));
-        found->run(call, state_of(worker_node(worker)));
+        if (found->run != NULL)
+            found->run(call, state_of(worker_node(worker)));
+        else
+            found->describe(call);
     }
 }
 

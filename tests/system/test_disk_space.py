@@ -304,7 +304,7 @@ def resident_bytes(node):
 
 @pytest.mark.release
 def test_the_production_ring_runs_as_a_full_cache(tmp_path):
-    """The disk and RAM are the least that guarantees.md allows."""
+    """The disk and RAM are the least that sizing.md allows."""
     seconds, mib = int(os.getenv("KULA_CACHE_SECONDS", "600")), 128
     directives = {"maxmemory": mib * MIB, "maxmemory-policy": "allkeys-lru"}
     dice, count, written, peak = random.Random(1), 0, 0, 0

@@ -20,8 +20,7 @@ VARIES = {
     "commands.md": ["primary|owner"],
     "connecting.md": ['"6379"'],
     "latency.md": [r"127.0.0.1:\d{5}", r"on \d'"],
-    "server-view.md": [r"fd=\d+"],
-    "sizing.md": ["148|156"]}  # after migration.md, whose export is a backup
+    "server-view.md": [r"fd=\d+"]}
 # By default, a page with its own servers waits for --full.
 MARKS = {"first-ring.md": [pytest.mark.ci], "consistency.md": [pytest.mark.ci],
          "kubernetes.md": [pytest.mark.full],  # needs helm

@@ -3,6 +3,7 @@
  * leaves no lock behind. The heads of its prepares are parsed too, and so
  * is the input as the step of a flush.
  */
+#include "base/memory.h"
 #include "coord/one_set/flush_step.h"
 #include "storage/txn/branch_format.h"
 #include "storage/txn/ledger.h"
@@ -48,9 +49,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_head(record->note.head);
     ledger_clear(&first);
     ledger_clear(&second);
-    ASSERT(totals.records == 0 && totals.prepares == 0);
+    ASSERT(totals.records == 0 && totals.prepares == 0 && totals.holds == 0);
     for (uint32_t i = 0; i < SLOTS; i++)
         ASSERT(locks[i] == 0);
+    mem_free(totals.filter);
     buf_deinit(&notes);
     return 0;
 }

@@ -490,6 +490,30 @@ tests_fuzz_fuzz_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 tests_fuzz_fuzz_scan_ahead_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_piece
+tests_fuzz_replay_piece_SOURCES = tests/fuzz/fuzz_piece.c tests/fuzz/replay.c
+tests_fuzz_replay_piece_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_piece_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_piece
+tests_fuzz_fuzz_piece_SOURCES = tests/fuzz/fuzz_piece.c
+tests_fuzz_fuzz_piece_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_piece_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+tests_fuzz_fuzz_piece_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
+check_PROGRAMS += tests/fuzz/replay_proof
+tests_fuzz_replay_proof_SOURCES = tests/fuzz/fuzz_proof.c tests/fuzz/replay.c
+tests_fuzz_replay_proof_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_proof_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_proof
+tests_fuzz_fuzz_proof_SOURCES = tests/fuzz/fuzz_proof.c
+tests_fuzz_fuzz_proof_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_proof_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+tests_fuzz_fuzz_proof_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_search_page
 tests_fuzz_replay_search_page_SOURCES = \
 	tests/fuzz/fuzz_search_page.c \

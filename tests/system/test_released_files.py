@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 1.0 open whole. level4_data.py to
-level12_data.py and stopped_rings_data.py describe them."""
+"""The files of releases 0.2 to 2.0 open whole. level4_data.py to
+level13_data.py and stopped_rings_data.py describe them."""
 
 import json
 
@@ -12,7 +12,9 @@ import level9_data
 import level10_data
 import level11_data
 import level12_data
+import level13_data
 import stopped_rings_data
+from divided import await_no_holds, total
 from harness import wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -23,7 +25,8 @@ from test_level_floor import force_the_raise
 from test_placement import await_one_set_each, change, set_sizes
 from test_search_definitions import has_search, set_search, without_bus
 
-EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
+EARLIER_LEVELS = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
+EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL + 1))
 # These share the data and the folders of level4_data.py.
 LARGE_FIXTURES = pytest.mark.parametrize("old", range(4, 11))
 
@@ -33,7 +36,7 @@ def only_level(*numbers):
 
 
 def check(node, old, has_rules=True):
-    if data := {11: level11_data, 12: level12_data}.get(old):
+    if data := {11: level11_data, 12: level12_data, 13: level13_data}.get(old):
         data.check(node, unpacked(f"level{old}"))
         return
     replies = unpacked(f"level{old}") / "replies/keys.json"
@@ -60,7 +63,7 @@ def test_ring_with_undelivered_hints(make_ring, old):
     finalize(ring)
 
 
-@EVERY_LEVEL
+@EARLIER_LEVELS
 def test_single_node_is_at_the_floor_until_it_is_finalized(make_node, old):
     node = make_node(*OPTIONS)
     restore(node, f"level{old}", "saved")
@@ -216,6 +219,29 @@ def test_ring_in_its_second_era(make_ring, old):
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
     finalize(ring)
     assert ring[1].call("INCR", "restarts") == 10
+
+
+@only_level(13)
+def test_single_node_of_this_release(make_node, old):
+    node = make_node()
+    restore(node, f"level{old}", "saved")
+    assert level(node.start()) == old
+    check(node, old)
+
+
+@pytest.mark.ci
+@only_level(13)
+def test_ring_that_was_killed_within_windows(make_ring, old):
+    ring = restore_ring(make_ring(level13_data.NODES), f"level{old}")
+    written = level13_data.keys_in_logs(node.dir for node in ring)
+    assert "counter" in written and not written >= {*level13_data.ORDERED}
+    for node in ring.start():
+        level13_data.check_ring(node)
+        check(node, old)
+        info = node.info()
+        assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
+    await_no_holds(ring)
+    assert total(ring, "window_denials") > 0
 
 
 @pytest.mark.ci

@@ -376,6 +376,27 @@ def test_an_import_with_evictions_fails(start_node, start_redis):
     assert report(node, "import", source.save(), code=1)["evictions"] > 0
 
 
+@pytest.mark.ci
+def test_a_restart_hides_no_evictions(start_node, start_redis):
+    source = start_redis()
+    node = start_node("--maxmemory", "32mb", "--maxmemory-policy",
+                      "allkeys-lru")
+    for number in range(400):
+        source.call("SET", number, os.urandom(100_000))
+    data = source.save().read_bytes()
+    with subprocess.Popen([CTL, "-p", str(node.port), "import", "-"],
+                          stdin=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as importer:
+        importer.stdin.write(data[:-1000])
+        importer.stdin.flush()
+        wait_for(lambda: node.info()["evicted_keys"], "evictions")
+        node.options += ["--maxmemory", "1gb"]
+        node.restart()
+        _, said = importer.communicate(data[-1000:], TIMEOUT)
+    assert node.call("DBSIZE") < 400
+    assert importer.returncode == 1 and b"restarted meanwhile" in said
+
+
 def test_an_aof_base_with_later_writes_fails(start_node, tmp_path):
     node, later = start_node(), tmp_path / "[old]/appendonly.aof.1.incr.aof"
     later.parent.mkdir()

@@ -197,13 +197,13 @@ create_indexes(struct restore *restore)
 static bool
 load_keys(struct import *import, const char *path)
 {
-    int64_t before = import_count_evictions(import);
     uint64_t skipped;
 
+    import_count_evictions(import);
     if (!import_read_backup(import, path, loader_add, &import->loader) ||
         !loader_flush(&import->loader))
         return false;
-    import_note_evictions(import, before);
+    import_note_evictions(import);
     skipped = import->skipped.total + import->loader.other_problems;
     return skipped == 0 ||
            failure_set(&import->failure, CTL_NEGATIVE,

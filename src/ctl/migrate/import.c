@@ -56,11 +56,41 @@ open_ring(struct import *import)
                                                            : "Import anyway?");
 }
 
+/* Pass each node's INFO to `take`, which returns false if it is of no use. */
 static void
-add_field(const redisReply *info, const char *field, int64_t *total)
+read_infos(const struct ctl *server, bool is_kula, const char *section,
+           bool (*take)(void *context, const redisReply *info), void *context)
 {
-    if (value_info(info, field).size > 0)
-        *total = (*total > 0 ? *total : 0) + value_info_int(info, field);
+    const char *words[] = {"INFO", section};
+    struct gather gather = {0};
+    bool has_any = false;
+
+    if (is_kula) (void)gather_run(&gather, server, 2, words);
+    for (uint32_t i = 0; i < gather.count; i++)
+        has_any |= take(context, gather.nodes[i].answer);
+    if (!has_any) {
+        redisReply *info = peer_try(server, 2, words);
+
+        (void)take(context, info);
+        freeReplyObject(info);
+    }
+    gather_deinit(&gather);
+}
+
+struct field_sum {
+    const char *field;
+    int64_t total;
+};
+
+static bool
+add_field(void *context, const redisReply *info)
+{
+    struct field_sum *sum = context;
+
+    if (value_info(info, sum->field).size == 0) return false;
+    if (sum->total < 0) sum->total = 0;
+    sum->total += value_info_int(info, sum->field);
+    return true;
 }
 
 /* Return the nodes' total, or -1 if none tells. */
@@ -68,49 +98,112 @@ static int64_t
 sum_info(const struct ctl *server, bool is_kula, const char *section,
          const char *field)
 {
-    const char *words[] = {"INFO", section};
-    struct gather gather = {0};
-    int64_t total = -1;
+    struct field_sum sum = {field, -1};
 
-    if (is_kula) (void)gather_run(&gather, server, 2, words);
-    for (uint32_t i = 0; i < gather.count; i++)
-        add_field(gather.nodes[i].answer, field, &total);
-    if (total < 0) {
-        redisReply *info = peer_try(server, 2, words);
-
-        add_field(info, field, &total);
-        freeReplyObject(info);
-    }
-    gather_deinit(&gather);
-    return total;
+    read_infos(server, is_kula, section, add_field, &sum);
+    return sum.total;
 }
 
-int64_t
-import_count_evictions(const struct import *import)
+/* A counter ends with its process, so the totals of a ring cannot be compared.
+ */
+struct eviction_count {
+    char run_id[48];
+    int64_t keys;
+    bool may_evict;
+};
+
+static bool
+add_eviction_count(void *counts, const redisReply *info)
 {
-    if (import->ctl->is_dry_run) return 0;
-    return sum_info(import->ring.ctl,
-                    import->target == NULL || import->target->is_kula, "stats",
-                    "evicted_keys");
+    struct bytes run_id = value_info(info, "run_id");
+    struct eviction_count count = {
+        .keys = value_info_int(info, "evicted_keys"),
+        .may_evict = value_info_int(info, "maxmemory") > 0 &&
+                     (value_info_int(info, "maxmemory_policy_rules") > 0 ||
+                      !bytes_equal(value_info(info, "maxmemory_policy"),
+                                   BYTES_LIT("noeviction")))};
+
+    if (value_info(info, "evicted_keys").size == 0) return false;
+    if (run_id.size > 0)
+        memcpy(count.run_id, run_id.data,
+               min_u64(run_id.size, sizeof(count.run_id) - 1));
+    buf_must_add(counts, &count, sizeof(count));
+    return true;
+}
+
+static void
+count_evictions(const struct import *import, struct buf *counts)
+{
+    read_infos(import->ring.ctl,
+               import->target == NULL || import->target->is_kula, "default",
+               add_eviction_count, counts);
 }
 
 void
-import_note_evictions(struct import *import, int64_t before)
+import_count_evictions(struct import *import)
 {
-    int64_t now = import_count_evictions(import);
-    redisReply *info = now >= 0
-                           ? NULL
-                           : pipeline_try(&import->ring, PIPELINE_ANY_DB,
-                                          PIPELINE_WORDS(BYTES_LIT("INFO"),
-                                                         BYTES_LIT("stats")));
+    if (!import->ctl->is_dry_run)
+        count_evictions(import, &import->evictions_before);
+}
 
-    import->are_evictions_unknown = value_is_error(info, "");
+/* Return false if a process that could evict has ended, or does not answer. */
+static bool
+subtract_evictions(struct import *import, const struct buf *counts)
+{
+    const struct eviction_count *now = (const void *)counts->data,
+                                *then =
+                                    (const void *)import->evictions_before.data;
+    size_t count = counts->used / sizeof(*now);
+    bool is_whole = true;
+
+    for (size_t i = 0; i < count; i++)
+        import->evictions += now[i].keys;
+    for (size_t i = 0; i < import->evictions_before.used / sizeof(*then); i++) {
+        size_t at = 0;
+
+        while (at < count && strcmp(now[at].run_id, then[i].run_id) != 0)
+            at++;
+        /* CONFIG RESETSTAT also ends a count. */
+        if (at < count && now[at].keys >= then[i].keys) {
+            import->evictions -= then[i].keys;
+        } else if (then[i].may_evict) {
+            is_whole = false;
+        }
+    }
+    return is_whole;
+}
+
+static bool
+is_info_refused(struct import *import)
+{
+    redisReply *info =
+        pipeline_try(&import->ring, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("default")));
+    bool is_refused = value_is_error(info, "");
+
     freeReplyObject(info);
-    if (import->are_evictions_unknown)
-        meter_note("cannot tell whether the %s evicted keys; its user needs "
-                   "+info",
-                   import->ring.name);
-    if (before >= 0 && now > before) import->evictions = now - before;
+    return is_refused;
+}
+
+void
+import_note_evictions(struct import *import)
+{
+    struct buf counts = {0};
+    const char *why = NULL;
+
+    if (import->ctl->is_dry_run) return;
+    count_evictions(import, &counts);
+    if (counts.used == 0 && is_info_refused(import)) {
+        why = "its user needs +info";
+    } else if (import->evictions_before.used > 0 &&
+               !subtract_evictions(import, &counts)) {
+        why = "a server has stopped or restarted meanwhile";
+    }
+    import->are_evictions_unknown = why != NULL;
+    if (why != NULL)
+        meter_note("cannot tell whether the %s evicted keys; %s",
+                   import->ring.name, why);
+    buf_deinit(&counts);
 }
 
 /* A save resets the count, so its time is part of the mark. */
@@ -238,13 +331,12 @@ run_from(struct import *import, struct import_file *file, struct source *source)
 {
     int code = import->failure.code == CTL_OK ? open_ring(import)
                                               : import->failure.code;
-    int64_t evictions;
 
     import->source = source;
     import->loader.knows_indexes = import->ctl->skips_indexes;
     if (code != CTL_OK)
         return import->failure.code != CTL_OK ? import_report(import) : code;
-    evictions = import_count_evictions(import);
+    import_count_evictions(import);
     if (source != NULL) {
         copy_server(import, source);
         import->loader.other_problems +=
@@ -252,8 +344,7 @@ run_from(struct import *import, struct import_file *file, struct source *source)
     } else if (file != NULL) {
         (void)import_file_load(file);
     }
-    if (import->failure.code == CTL_OK)
-        import_note_evictions(import, evictions);
+    if (import->failure.code == CTL_OK) import_note_evictions(import);
     return import_report(import);
 }
 
@@ -261,6 +352,7 @@ void
 import_deinit(struct import *import)
 {
     pipeline_close(&import->ring);
+    buf_deinit(&import->evictions_before);
     carry_over_deinit(&import->settings);
     index_copy_deinit(&import->indexes);
     loader_deinit(&import->loader);

@@ -27,8 +27,9 @@ struct import {
     bool owns_ring; /* all its keys come from the source */
     bool uses_scan;
     bool is_inexact; /* the source changed during a scan that does not follow */
-    int64_t evictions;          /* at the destination, during the copy */
-    bool are_evictions_unknown; /* it refuses INFO */
+    int64_t evictions;           /* at the destination, during the copy */
+    bool are_evictions_unknown;  /* it refuses INFO, or has lost a count */
+    struct buf evictions_before; /* a count for each of its processes */
     struct key_report skipped;
     struct key_report extra; /* keys that only an export's target has */
     bool is_extra_unknown;   /* the target refused the search */
@@ -53,10 +54,9 @@ void import_deinit(struct import *import);
 /* Print the result, and return the exit code. */
 int import_report(const struct import *import);
 
-/* The nodes' total of evicted keys; 0 in a dry run, and negative if unknown. */
-int64_t import_count_evictions(const struct import *import);
-/* Set the fields about evictions, given the count from before the copy. */
-void import_note_evictions(struct import *import, int64_t before);
+/* Call these before and after the copy, to set the fields about evictions. */
+void import_count_evictions(struct import *import);
+void import_note_evictions(struct import *import);
 
 /* Return a number that changes when the source is written or saved, or 0 if
  * its INFO does not tell. */

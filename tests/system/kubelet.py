@@ -19,14 +19,15 @@ HOSTS = 3
 class Kubelet(threading.Thread):
     """`pods` has the running Containers by pod name, `ended` the earlier ones.
     The pods named in `down` are not restarted after they exit, and those in
-    `unprobed` never become ready."""
+    `unprobed` never become ready. `images` has the folder of the programs of
+    each image that is not this build."""
 
     def __init__(self, plane, engine, namespace):
         super().__init__()
         self.plane, self.engine, self.namespace = plane, engine, namespace
         self.base = f"/api/v1/namespaces/{namespace}"
         self.pods, self.ended, self.down = {}, [], set()
-        self.unprobed = set()
+        self.unprobed, self.images = set(), {}
         self.done = threading.Event()
         self.failure = None
 
@@ -132,6 +133,8 @@ class Kubelet(threading.Thread):
         container = self.engine.create(*self._names(pod))
         container.env = {**env, "KUBERNETES_SERVICE_HOST": "127.0.0.1",
                          "KUBERNETES_SERVICE_PORT": str(self.plane.port)}
+        if folder := self.images.get(spec["image"]):
+            container.env["PATH"] = f"{folder}:{self.engine.env['PATH']}"
         for mount in spec.get("volumeMounts", []):
             volume, path = volumes[mount["name"]], mount["mountPath"]
             (container.root / path[1:]).mkdir(parents=True, exist_ok=True)

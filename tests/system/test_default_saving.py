@@ -420,15 +420,6 @@ def go_through(ring, *servers):
 
 
 @full
-def test_upgrade_rollback_and_upgrade(make_ring):
-    ring, old = make_ring(3), old_server(LATEST)
-    use(ring, old)
-    check = go_through(ring.start(), SERVER, old, SERVER)
-    kill_all(ring)
-    check()
-
-
-@full
 def test_upgrade_and_rollback_of_a_cache(make_ring):
     """These are the lines of the previous release's `init --cache`."""
     ring = make_ring(3, "--appendonly", "no",

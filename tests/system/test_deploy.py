@@ -1,15 +1,18 @@
 """kula-ctl deploy, on hosts with a real sshd."""
 
+import contextlib
+import itertools
 import json
 import os
 import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
 
 from harness import CTL, run
-from releases import LATEST, old_server
+from releases import HIGHEST_LEVEL, LATEST, old_server
 from ssh_hosts import ssh_hosts
 from test_rekey import Load, is_at_a_restart
 
@@ -130,6 +133,42 @@ def test_upgrades_a_ring_of_the_previous_release(tmp_path):
         assert hosts.logins("backup", revoked) == 0
         for task in add_a_user, rotate_a_password, rekey:
             task(hosts)
+
+
+class Writer(Client):
+    """It writes each key once, and remembers those that were acknowledged."""
+
+    def __init__(self, hosts):
+        super().__init__(hosts, "app")
+        self.keys, self.written = map("key{}".format, itertools.count()), []
+
+    def request(self, client):
+        key = next(self.keys)
+        with contextlib.suppress(redis.RedisError):
+            client.set(key, key)
+            self.written.append(key)
+            self.count += 1
+
+    def read_all(self):
+        return self.sentinel.master_for("shop").mget(self.written)
+
+
+@pytest.mark.full
+def test_a_rollback_of_the_guides_ring_loses_no_write(tmp_path):
+    with ssh_hosts(tmp_path, old_programs=old_server(LATEST).parent) as hosts:
+        hosts.sh("ln -sfn old /run/release")
+        hosts.start_ring()
+        with Writer(hosts) as writer:
+            for release in "new", "old", "new":
+                hosts.sh(f"ln -sfn {release} /run/release; {DEPLOY} --restart")
+                writer.advance()
+            assert hosts.restarts() == [3, 3, 3]
+            said = hosts.sh("kula-ctl --ring shop/ring upgrade finalize --yes")
+            assert str(HIGHEST_LEVEL) in said
+            writer.advance()
+        with ThreadPoolExecutor(1, initializer=hosts.enter_network) as pool:
+            assert pool.submit(writer.read_all).result() == [
+                key.encode() for key in writer.written]
 
 
 @pytest.mark.full

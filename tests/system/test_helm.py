@@ -5,6 +5,7 @@ their command lines, probes and hooks as plain processes.
 """
 
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -18,7 +19,7 @@ from containers import running_engine
 from control_plane import ControlPlane
 from harness import CTL, TIMEOUT, TOP, pairs, run, wait_for
 from kubelet import HOSTS, Kubelet, passes
-from releases import LATEST, old_chart, old_server
+from releases import HIGHEST_LEVEL, LATEST, level, old_chart, old_server
 from steady_load import SteadyLoad
 
 pytestmark = pytest.mark.full
@@ -114,8 +115,8 @@ class Release:
         return self.kubelet.plane.run(program, "-n", self.kubelet.namespace,
                                       *arguments, **options)
 
-    def apply(self, **values):
-        self.run("helm", "upgrade", "--install", "kula", CHART, "-f", "-",
+    def apply(self, chart=CHART, **values):
+        self.run("helm", "upgrade", "--install", "kula", chart, "-f", "-",
                  input=json.dumps({**QUICK, **values}))
 
     def add_ring_file(self):
@@ -600,6 +601,41 @@ def test_a_pod_of_the_last_release_can_restart(release):
     pod.env["PATH"] = f"{old.parent}:{os.environ['PATH']}"
     result = pod.run(*pod.command, "--check-config")
     assert result.returncode == 0, result.stderr
+
+
+def test_an_upgrade_and_a_rollback_lose_no_write(release, tmp_path):
+    def write():
+        """Pods come and go, so each write looks for one."""
+        key = next(numbers)
+        with contextlib.suppress(redis.RedisError, KeyError):
+            release.kubelet.pods[f"kula-{key % 3}"].call("SET", key, 1)
+            written.append(key)
+
+    def await_rollout(old_pods, version):
+        wait_for(lambda: write() or release.kubelet.failure
+                 or {*old_pods} <= {*release.kubelet.ended}, "new pods",
+                 5 * TIMEOUT)
+        pods = release.wait_healthy(3)
+        for pod in pods:
+            assert pod.call("INFO")["kula_version"].startswith(version)
+            assert pod.call("INFO")["maxmemory_policy"] == "allkeys-lru"
+            assert pod.call("EXISTS", *written) == len(written)
+        return pods
+
+    numbers, written = itertools.count(), []
+    release.kubelet.images["kula:old"] = old_server(LATEST).parent
+    release.apply(old_chart(tmp_path), image={"tag": "old"})
+    pods = release.wait_healthy(3)
+    release.apply()
+    pods = await_rollout(pods, "2.")
+    release.run("helm", "rollback", "kula")
+    pods = await_rollout(pods, "1.")
+    release.apply()
+    pod = await_rollout(pods, "2.")[0]
+    result = pod.run("kula-ctl", "upgrade", "finalize", "--yes")
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert level(pod) == HIGHEST_LEVEL
+    assert pod.call("EXISTS", *written) == len(written) > 0
 
 
 @pytest.mark.release

@@ -33,6 +33,7 @@ enum {
     LEARNED_SLICES = 3,     /* what a new rule may move, in about a second */
 };
 
+/* The previous release reads the anchor only if its flag is set. */
 enum { READY_STRAYS = 1, READY_ANCHOR = 2 };
 
 static const uint8_t PENDING_STEPS[] = {MOVER_ROUND, MOVER_PROPOSE};
@@ -101,8 +102,7 @@ take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
     uint64_t round = wire_u64(reader), keys = wire_varint(reader);
     uint64_t bytes = wire_varint(reader), largest = wire_varint(reader);
     uint8_t flags = wire_u8(reader);
-    struct key_anchor anchor = flags & READY_ANCHOR ? key_anchor_decode(reader)
-                                                    : (struct key_anchor){0};
+    struct key_anchor anchor = key_anchor_decode(reader);
 
     if (reader->is_bad) return false;
     if (!is_round(mover->lead.step) || round != mover->lead.serial ||

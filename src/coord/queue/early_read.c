@@ -54,19 +54,9 @@ make_call(struct coord *coord, const struct queue_item *item,
 {
     const struct batch_kind *kind = &item->kind;
 
-    if (!op_decode_args(coord, buf_bytes(&item->data), item->arg_count))
-        return false;
-    coord_set_proxy(coord, kind->proto, kind->db, kind->flags, kind->own);
+    if (!queue_item_make_call(coord, item, call)) return false;
     coord->reply.proto = kind->proto;
     coord->reply.errors = 0;
-    *call = (struct cmd_call){.env = coord->env,
-                              .client = &coord->proxy,
-                              .spec = item->spec,
-                              .args = coord->args,
-                              .arg_count = item->arg_count,
-                              .reply = &coord->reply,
-                              .store = coord->store,
-                              .wall_ms = coord_wall(coord)};
     if (item->spec->key_shape == CMD_KEYS_ONE)
         call->key =
             (struct store_key){call->args[item->spec->key_first],

@@ -18,20 +18,7 @@ bool
 divide_locate(struct coord *coord, const struct queue_item *item,
               struct cmd_call *call)
 {
-    const struct batch_kind *kind = &item->kind;
-
-    if (!op_decode_args(coord, buf_bytes(&item->data), item->arg_count))
-        return false;
-    coord_set_proxy(coord, kind->proto, kind->db, kind->flags, kind->own);
-    *call = (struct cmd_call){.env = coord->env,
-                              .client = &coord->proxy,
-                              .spec = item->spec,
-                              .args = coord->args,
-                              .arg_count = item->arg_count,
-                              .reply = &coord->reply,
-                              .store = coord->store,
-                              .wall_ms = coord_wall(coord)};
-    return cmd_locate(call, false);
+    return queue_item_make_call(coord, item, call) && cmd_locate(call, false);
 }
 
 /* ---- A transaction's commands ---- */

@@ -237,7 +237,7 @@ participant_stage(struct coord *coord, struct routing *routing,
         ((head.flags & BRANCH_WRITES) &&
          !gates_check_branch_log(call, head.flags & BRANCH_NEEDS_ROOM)))
         return execute_finish(coord, routing, call, start);
-    offers_copies = (head.flags & BRANCH_SCRIPT) && !head.limits.has_old_rules;
+    offers_copies = head.flags & BRANCH_SCRIPT;
     has_room =
         offers_copies && (head.flags & BRANCH_WRITES) && gates_has_room(call);
     /* From now on the leases keep the values here. */

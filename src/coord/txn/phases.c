@@ -167,8 +167,7 @@ phases_note(struct execution *exec, const struct cmd_call *call,
         return;
     }
     if (head.phase == PHASE_PREPARE) {
-        write_prepare(out, note, call,
-                      head.limits.has_old_rules ? 0 : branch_moment_of(reply));
+        write_prepare(out, note, call, branch_moment_of(reply));
     } else {
         ledger_note_write(out, &note);
     }

@@ -138,13 +138,14 @@ tokens_expect(struct parser *parser, const char *token)
     if (!tokens_accept(parser, token)) tokens_fail_syntax(parser, token);
 }
 
-bool
-tokens_is_at_term(const struct parser *parser, size_t ahead)
+/* Return true if a word or a parameter is next. */
+static bool
+is_at_term(const struct parser *parser)
 {
     struct bytes text = rest(parser);
+    size_t at = text.size > 0 && text.data[0] == '$';
 
-    if (ahead < text.size && text.data[ahead] == '$') ahead++;
-    return ahead < text.size && !words_is_separator(text.data[ahead]);
+    return at < text.size && !words_is_separator(text.data[at]);
 }
 
 struct bytes
@@ -243,7 +244,7 @@ is_at_single_quotes(const struct parser *parser)
 static void
 skip_punctuation(struct parser *parser)
 {
-    while (!tokens_is_at_end(parser) && !tokens_is_at_term(parser, 0) &&
+    while (!tokens_is_at_end(parser) && !is_at_term(parser) &&
            !tokens_is_at(parser, "=>") && !is_at_single_quotes(parser)) {
         char c = *rest(parser).data;
 
@@ -300,7 +301,7 @@ take_token(struct parser *parser)
     case '\'': return TOKEN_PHRASE;
     case '$': return TOKEN_PARAMETER;
     case '%': return TOKEN_PATTERN;
-    case '*': return tokens_is_at_term(parser, 0) ? TOKEN_PATTERN : TOKEN_ALL;
+    case '*': return is_at_term(parser) ? TOKEN_PATTERN : TOKEN_ALL;
     case '@': return take_field_token(parser);
     case '-':
         return parser->query->dialect != QUERY_LEVEL_12 &&

@@ -65,8 +65,6 @@ struct bytes tokens_keep(struct parser *parser, struct bytes bytes);
 enum token tokens_peek(struct parser *parser);
 bool tokens_is_at(const struct parser *parser, const char *token);
 bool tokens_is_at_end(const struct parser *parser);
-/* Return true if a word or a parameter begins so many bytes ahead. */
-bool tokens_is_at_term(const struct parser *parser, size_t ahead);
 void tokens_skip_spaces(struct parser *parser);
 /* Take the token if it is next. All but the first skip spaces before it. */
 bool tokens_accept_here(struct parser *parser, const char *token);

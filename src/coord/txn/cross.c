@@ -373,7 +373,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
 
     cross->ending = CROSS_RUNNING;
     cross->nest.is_abandoned = cross->is_rolled_back = false;
-    cross->nest.is_dry = false;
+    cross->nest.is_dry = cross->nest.has_committed = false;
     cross_ahead_begin(cross);
     cross_scan_forget(cross);
     cross->reply.out.used = cross->outbox.used = 0;

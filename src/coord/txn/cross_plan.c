@@ -233,7 +233,10 @@ run_over_all_keys(struct cross *cross, struct cmd_call *call)
                      cross_placement_is_changing(cross));
 
     if (!cross_hold_require(cross)) return;
-    if (is_split) split_transaction(cross);
+    if (is_split) {
+        cross->nest.has_committed = true;
+        split_transaction(cross);
+    }
     if (!cross_is_running(cross)) return;
     /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
     if (is_split) cross_forget_keys(cross);
@@ -242,6 +245,7 @@ run_over_all_keys(struct cross *cross, struct cmd_call *call)
     } else {
         run_listing(cross, call);
     }
+    cross->nest.has_committed = cross->has_committed; /* unless refused */
     if (is_split && cross_is_running(cross)) lease_after_split(cross);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/log_line.h"
 #include "base/ticks.h"
+#include "redis/command/txn/nest.h"
 #include "redis/command/txn/nested.h"
 
 /* The turn's time stands still unless the run gives way, so the cycle counter
@@ -44,6 +45,19 @@ busy_end(struct run *run)
     lock_drop(&scripts->busy_lock);
 }
 
+bool
+busy_has_committed(const struct run *run)
+{
+    return run->call->nest != NULL && run->call->nest->has_committed;
+}
+
+/* It may have committed a step since the KILL came. */
+static bool
+is_killed(const struct run *run)
+{
+    return atomic_load(&run->is_killed) && !busy_has_committed(run);
+}
+
 enum vm_stop
 busy_pause(void *self)
 {
@@ -66,9 +80,9 @@ busy_pause(void *self)
     }
     if (!run->is_busy && (elapsed_ms >= BUSY_AFTER_MS || run->is_logged))
         become_busy(run);
-    if (atomic_load(&run->is_killed)) return VM_KILLED;
+    if (is_killed(run)) return VM_KILLED;
     if (nested_pause(run->call) == NESTED_ABANDON) return VM_ABANDONED;
-    return atomic_load(&run->is_killed) ? VM_KILLED : VM_RUNNING;
+    return is_killed(run) ? VM_KILLED : VM_RUNNING;
 }
 
 enum vm_stop
@@ -92,8 +106,12 @@ busy_kill(struct scripts *scripts, bool functions)
     lock_take(&scripts->busy_lock);
     for (link = scripts->busy.next; link != &scripts->busy; link = link->next) {
         if (run_at(link)->is_function != functions) continue;
-        atomic_store(&run_at(link)->is_killed, true);
-        count++;
+        if (busy_has_committed(run_at(link))) {
+            count += BUSY_SPARED;
+        } else {
+            atomic_store(&run_at(link)->is_killed, true);
+            count++;
+        }
     }
     lock_drop(&scripts->busy_lock);
     return count;

@@ -18,7 +18,13 @@ enum vm_stop busy_check_load(void *run);
 /* Call when a run ends. */
 void busy_end(struct run *run);
 
-/* Stop the node's busy scripts or functions. Return how many there are. */
+/* Return true if some writes of the run can no longer be undone. */
+bool busy_has_committed(const struct run *run);
+
+#define BUSY_SPARED (UINT64_C(1) << 32)
+
+/* Stop the node's busy scripts or functions. Return how many, plus BUSY_SPARED
+ * for each that goes on because it has committed. */
 uint64_t busy_kill(struct scripts *scripts, bool functions);
 uint64_t busy_count(struct scripts *scripts);
 /* Write the running_script of FUNCTION STATS. */

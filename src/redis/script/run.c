@@ -385,6 +385,11 @@ run_begin(struct run *run)
 static const char *
 stop_error(const struct run *run, enum vm_stop stop)
 {
+    if (busy_has_committed(run))
+        return stop == VM_TIMED_OUT ? "ERR Script exceeded script-time-limit; "
+                                      "some of its writes remain"
+                                    : "ERR Script ran out of memory; some of "
+                                      "its writes remain";
     if (stop == VM_OUT_OF_MEMORY)
         return "ERR Script exceeded script-max-memory; its writes were undone";
     if (stop == VM_HOST_IS_FULL) return CONTAINER_SCRIPT_TEXT;

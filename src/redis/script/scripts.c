@@ -11,13 +11,17 @@
 #include "storage/store/eviction/overhead.h"
 
 static void
-finish_kill(struct cmd_env *env, struct bytes context, uint64_t killed,
+finish_kill(struct cmd_env *env, struct bytes context, uint64_t count,
             struct reply *reply)
 {
     (void)env;
     (void)context;
-    if (killed > 0) {
+    if (count % BUSY_SPARED > 0) {
         reply_ok(reply);
+    } else if (count > 0) {
+        reply_error(reply, "UNKILLABLE The script has committed writes that "
+                           "cannot be undone. Wait for it to end, or lower "
+                           "script-time-limit.");
     } else {
         reply_error(reply, "NOTBUSY No scripts in execution right now.");
     }

@@ -95,7 +95,10 @@ sharing_answer(struct cmd_env *env, enum peer_topic topic,
     } else if (topic == TOPIC_SCRIPT_GET) {
         put_scripts(&scripts->cache, question, answer);
     } else if (topic == TOPIC_SCRIPT_KILL && question.size == 1) {
-        wire_put_varint(answer, busy_kill(scripts, question.data[0] != 0));
+        uint64_t count = busy_kill(scripts, question.data[0] != 0);
+
+        wire_put_varint(answer, count % BUSY_SPARED);
+        if (count >= BUSY_SPARED) wire_put_varint(answer, count / BUSY_SPARED);
     } else if (topic == TOPIC_SCRIPT_FLUSH &&
                catalog_merge(scripts->catalog, question)) {
         /* All of them, because their stamps come from other clocks. */
@@ -108,8 +111,11 @@ uint64_t
 sharing_take(struct cmd_env *env, enum peer_topic topic, struct bytes answer)
 {
     struct wire_reader reader = wire_reader(answer);
+    uint64_t killed;
 
     (void)state_of(env);
     if (topic == TOPIC_SCRIPT_GET) return take_scripts(env, answer);
-    return topic == TOPIC_SCRIPT_KILL ? wire_varint(&reader) : 0;
+    if (topic != TOPIC_SCRIPT_KILL) return 0;
+    killed = wire_varint(&reader);
+    return killed + wire_varint(&reader) * BUSY_SPARED;
 }

@@ -5,7 +5,8 @@
  *     SCRIPT_PUT     scripts                     nothing
  *     SCRIPT_GET     digests, 40 bytes each      the scripts that are cached
  *     SCRIPT_FLUSH   a change of the catalog     nothing
- *     SCRIPT_KILL    u8 1 for functions          varint count
+ *     SCRIPT_KILL    u8 1 for functions          varint killed | varint spared,
+ *                                                unless that is 0
  *
  *     script   u64 stamp | u8 1 if from SCRIPT LOAD | bytes source
  *

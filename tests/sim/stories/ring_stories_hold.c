@@ -378,7 +378,12 @@ CASE(ring_hold, an_endless_one_makes_commands_over_all_keys_busy)
             cr_assert(strncmp(reply, "-BUSY", 5) == 0, "%u nodes, %s: %s",
                       scene.nodes, lines[i], reply);
         }
-        SAYS(sim, 0, "SCRIPT KILL", "+OK\r\n");
+        /* The flush cannot be undone, so only the time limit ends it. */
+        REFUSES(sim, scene.nodes - 1, "SCRIPT KILL", "-UNKILLABLE");
+        (void)sim_run_for(sim, 20);
+        REFUSES(sim, 0, "SCRIPT KILL", "-UNKILLABLE");
+        SAYS(sim, 0, "CONFIG SET script-time-limit 1", "+OK\r\n");
+        cr_assert(strstr(sim_hear(sim, 0, 1, 1), "writes remain") != NULL);
         SAYS_SOON(sim, 0, "DBSIZE", ":1\r\n");
         sim_free(sim);
     }

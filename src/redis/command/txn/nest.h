@@ -36,6 +36,8 @@ struct nest {
     bool is_dry;           /* see nested_is_dry() */
     bool has_read_setting; /* see data_setting() */
     bool is_decided; /* other sets commit, so the budget must refuse nothing */
+    /* A step cannot be rolled back. SCRIPT KILL reads this on any thread. */
+    _Atomic bool has_committed;
 };
 
 static inline struct nest_limits

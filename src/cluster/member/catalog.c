@@ -548,6 +548,28 @@ catalog_repeat(struct catalog *catalog, struct bytes change)
     return is_same;
 }
 
+void
+catalog_encode_rivals(struct catalog *catalog, enum catalog_kind kind,
+                      struct bytes change, struct buf *out)
+{
+    struct wire_reader reader = wire_reader(change);
+    struct catalog_record record;
+    size_t place;
+
+    lock_take(&catalog->lock);
+    while (read_record(&reader, &record)) {
+        const struct catalog_record *own =
+            record.kind == kind
+                ? find(catalog, record.kind, record.name, &place)
+                : NULL;
+
+        if (own != NULL && (own->is_deleted != record.is_deleted ||
+                            !bytes_equal(own->value, record.value)))
+            catalog_encode_record(out, own);
+    }
+    lock_drop(&catalog->lock);
+}
+
 /* Return true if the change fits even if it replaces nothing. */
 static bool
 has_room_beside(struct catalog *catalog, struct bytes change)

@@ -80,6 +80,10 @@ void catalog_put_again(struct catalog *catalog, struct buf *change,
 /* Return true if the change is one put of a value that the catalog has, in any
  * version. Count it in that record, but do not merge it. */
 bool catalog_repeat(struct catalog *catalog, struct bytes change);
+/* After merging the change: append the records of this kind that have outranked
+ * its own, and say something else. */
+void catalog_encode_rivals(struct catalog *catalog, enum catalog_kind kind,
+                           struct bytes change, struct buf *out);
 /* Return false if the catalog would be above its limits after the change. */
 bool catalog_has_room(struct catalog *catalog, struct bytes change);
 /* Merge a change or another catalog, atomically. Malformed input changes

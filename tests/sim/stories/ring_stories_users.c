@@ -73,6 +73,34 @@ CASE(users, a_script_takes_its_rules_to_a_node_that_lacks_the_user)
     sim_free(sim);
 }
 
+static void
+change_at_once(struct sim *sim, const char *first, const char *second)
+{
+    sim_say(sim, 0, 1, first);
+    (void)sim_run_for(sim, 2);
+    sim_say(sim, 1, 1, second);
+    cr_assert(sim_hear(sim, 0, 1, 1)[0] != '-');
+    cr_assert(sim_hear(sim, 1, 1, 1)[0] != '-');
+}
+
+CASE(users, concurrent_changes_of_one_both_take_effect)
+{
+    struct sim *sim = ring_with_spares(3, 3, 1);
+
+    SAYS(sim, 0, "ACL SETUSER u on >leaked >kept", OK);
+    sim_slow(sim, 0, 1, 20);
+    change_at_once(sim, "ACL SETUSER u <leaked\r\n", "ACL SETUSER u >new\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        REFUSES(sim, node, "AUTH u leaked", "-WRONGPASS");
+        cr_assert(strcmp(sim_call_on(sim, node, 0, "AUTH u new"), OK) == 0);
+        SAYS_ON(sim, node, "RESET", "+RESET");
+    }
+    change_at_once(sim, "ACL DELUSER u\r\n", "ACL SETUSER u +get\r\n");
+    for (uint32_t node = 0; node < 3; node++)
+        REFUSES(sim, node, "AUTH u kept", "-WRONGPASS");
+    sim_free(sim);
+}
+
 CASE(users, the_later_change_wins_after_a_partition)
 {
     struct sim *sim = ring_with_spares(NODES, NODES, 1);

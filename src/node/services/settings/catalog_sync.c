@@ -4,6 +4,7 @@
 #include "node/services/service/api.h"
 #include "node/services/service/mail.h"
 #include "node/services/settings/access.h"
+#include "redis/command/acl/changes.h"
 #include "redis/command/acl/requirepass.h"
 
 #include <stdlib.h>
@@ -92,6 +93,7 @@ catalog_sync_answer(struct worker *worker, enum peer_topic topic,
         if (!catalog_merge(catalog, question)) return;
         access_follow_catalog(worker_node(worker), false);
         (void)catalog_sync_save(worker_node(worker));
+        changes_find_rivals(worker_shared(worker), question, answer);
         return;
     }
     if (topic == TOPIC_CATALOG_REPEAT) {

@@ -3,7 +3,8 @@
  * all nodes.
  *
  *     topic             question     answer
- *     CATALOG_MERGE     records      nothing, once they are merged and saved
+ *     CATALOG_MERGE     records      once they are merged and saved: from level
+ *                                    13, the users that outrank theirs
  *     CATALOG_COMPARE   u64 digest   nothing if equal; u64 digest | all records
  *     CATALOG_REPEAT    one put      u8 1 if its value is already saved here
  *

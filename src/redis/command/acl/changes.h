@@ -15,6 +15,10 @@ void changes_save(struct cmd_call *call);
 void changes_set_requirepass(struct cmd_call *call, struct bytes password);
 /* Send a change of the catalog to all nodes. The reply waits for them. */
 void changes_publish(struct cmd_call *call, struct bytes change);
+/* Another node's change has been merged, and the users refreshed. Append the
+ * records of users that have replaced its own. */
+void changes_find_rivals(struct cmd_shared *shared, struct bytes change,
+                         struct buf *out);
 
 /* Return a new user like `user`, as clients see it: requirepass, where it
  * applies, is one of its passwords. */

@@ -92,6 +92,25 @@ def test_shared_setting_reaches_the_ring(make_ring, tmp_path):
     assert setting(ring[0], "read-quorum") == "1"
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize("was_set", [False, True])
+def test_a_deleted_line_spreads_nothing(make_ring, tmp_path, was_set):
+    ring = make_ring(2)
+    paths = [use_file(node, tmp_path / f"files{i}", "quorum-mode strict\n")
+             for i, node in enumerate(ring)]
+    ring.start()
+    if was_set:
+        assert ring[1].ctl(
+            "config", "set", "quorum-mode", "strict").returncode == 0
+    paths[0].write_text("replace-after 7200\n")
+    reload(ring[0])
+    wait_for(lambda: setting(ring[1], "replace-after") == "7200")
+    assert [setting(node, "quorum-mode") for node in ring] == ["strict"] * 2
+    paths[0].write_text("quorum-mode sloppy\n")
+    reload(ring[0])
+    wait_for(lambda: setting(ring[1], "quorum-mode") == "sloppy")
+
+
 @pytest.mark.parametrize("mode, warns", [(0o440, False), (0o444, True)])
 def test_credential_mode(start_node, tmp_path, mode, warns):
     secret = tmp_path / "ring.secret"

@@ -55,6 +55,17 @@ awaits_restart(const struct file_lines *lines, const struct settings *running,
     return awaits;
 }
 
+/* Its default would spread, so one outdated file could change all nodes. */
+static bool
+lacks_ring_wide_line(const struct edits *edits, enum setting id)
+{
+    const struct ring *ring = node_ring(edits->node);
+
+    return settings_scope(id) == FOR_RING && id != SETTING_PINNED_DATABASES &&
+           !settings_is_set(edits->files, id) && ring != NULL &&
+           !atomic_load(&ring_view(ring)->is_alone);
+}
+
 static void
 plan_live(const struct edits *edits, enum setting id, struct edit *edit)
 {
@@ -65,6 +76,8 @@ plan_live(const struct edits *edits, enum setting id, struct edit *edit)
     if (!is_edited && override != OVERRIDE_ENDED) return;
     if (override == OVERRIDE_ACTIVE) {
         edit->state = LINE_DEFERRED;
+    } else if (override != OVERRIDE_ENDED && lacks_ring_wide_line(edits, id)) {
+        edit->state = override == OVERRIDE_NONE ? LINE_RESTART : LINE_DEFERRED;
     } else if (!settings_is_derived(edits->files, id)) {
         edit->is_due = true;
     } else if (override == OVERRIDE_NONE) {

@@ -323,6 +323,37 @@ CASE(ring_quorum, a_time_out_that_is_set_on_one_node_counts_on_all)
     sim_free(sim);
 }
 
+static const char *
+set_and_delete_rule(struct sim *sim, uint32_t number)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "KULA.PREFIX SET p%u r 1", number);
+    SAYS(sim, 0, line, "+OK\r\n");
+    (void)snprintf(line, sizeof(line), "KULA.PREFIX DEL p%u", number);
+    return sim_call(sim, 0, line);
+}
+
+CASE(ring_quorum, no_deleted_rule_is_forgotten_before_all_know_of_it)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 410);
+
+    SAYS(sim, 2, "KULA.PREFIX SET old r 1", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
+    sim_crash(sim, 2, false);
+    SAYS(sim, 0, "KULA.PREFIX DEL old", "+OK\r\n");
+    for (uint32_t i = 1; i < 64; i++)
+        cr_assert(set_and_delete_rule(sim, i)[0] == '+');
+    (void)sim_run_for(sim, 5000);
+    cr_expect(set_and_delete_rule(sim, 64)[0] == '-');
+    sim_start(sim, 2);
+    becomes_quiet(sim, 3, UP_MS);
+    cr_assert(set_and_delete_rule(sim, 64)[0] == '+');
+    for (uint32_t node = 0; node < 3; node++)
+        REFUSES(sim, node, "KULA.PREFIX DEL old", "-ERR there is no such");
+    sim_free(sim);
+}
+
 CASE(ring_quorum, prefixes_and_settings_survive_a_restart_of_all)
 {
     static const char x[] =

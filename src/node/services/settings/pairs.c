@@ -112,20 +112,29 @@ is_like(const struct pair *pair, struct bytes begins, struct bytes value)
            (value.size == 0 || bytes_equal(pair->value, value));
 }
 
+uint32_t
+pairs_count(const struct pairs *pairs, struct bytes begins, struct bytes value,
+            uint32_t *oldest)
+{
+    uint32_t count = 0;
+
+    *oldest = 0;
+    for (uint32_t i = 0; i < pairs->count; i++) {
+        if (!is_like(&pairs->list[i], begins, value)) continue;
+        if (count++ == 0 ||
+            pairs->list[i].version < pairs->list[*oldest].version)
+            *oldest = i;
+    }
+    return count;
+}
+
 void
 pairs_trim(struct pairs *pairs, struct bytes begins, struct bytes value,
            uint32_t most)
 {
-    for (;;) {
-        uint32_t count = 0, oldest = 0, i;
+    uint32_t oldest;
 
-        for (i = 0; i < pairs->count; i++) {
-            if (!is_like(&pairs->list[i], begins, value)) continue;
-            if (count++ == 0 ||
-                pairs->list[i].version < pairs->list[oldest].version)
-                oldest = i;
-        }
-        if (count <= most) return;
+    while (pairs_count(pairs, begins, value, &oldest) > most) {
         pairs->count--;
         memmove(&pairs->list[oldest], &pairs->list[oldest + 1],
                 (pairs->count - oldest) * sizeof(*pairs->list));

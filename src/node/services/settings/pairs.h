@@ -35,8 +35,11 @@ struct bytes pairs_value(const struct pairs *pairs, struct bytes name);
 void pairs_put(struct pairs *pairs, const struct pair *pair);
 /* Puts all lines; borrows from the text. */
 void pairs_take(struct pairs *pairs, struct bytes text);
-/* Keeps the newest `most` of those whose name begins so and whose value is
- * `value`. An empty `value` matches every value. */
+/* Count those whose name begins so and whose value is `value`, and find the
+ * place of the oldest. An empty `value` matches every value. */
+uint32_t pairs_count(const struct pairs *pairs, struct bytes begins,
+                     struct bytes value, uint32_t *oldest);
+/* Keep the newest `most` of those. */
 void pairs_trim(struct pairs *pairs, struct bytes begins, struct bytes value,
                 uint32_t most);
 void pairs_print(const struct pairs *pairs, struct buf *out);

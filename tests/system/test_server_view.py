@@ -276,7 +276,8 @@ def test_operator_stops_a_runaway_client_at_one_address(ring, live):
         watch.kill()
     address = senders.most_common(1)[0][0]
     assert "name=importer" in cli(entry, "client", "list", "addr", address)
-    wait_for(lambda: cli(entry, "client", "pause", 600_000, "write") == "OK")
+    reply = "OK" if live == len(ring) else "down, but the other nodes are"
+    wait_for(lambda: reply in cli(entry, "client", "pause", 600_000, "write"))
     count = cli(entry, "get", "runaway")
     assert cli(entry, "client", "kill", address) == "OK"
     thread.join()

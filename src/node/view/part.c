@@ -2,10 +2,12 @@
 
 #include "base/err.h"
 #include "node/admin/clients.h"
+#include "node/links/features.h"
 #include "node/messages/monitor.h"
 #include "node/services/service/api.h"
 #include "node/view/config_order.h"
 #include "redis/command/reply_size.h"
+#include "redis/command/server/admin.h"
 #include "redis/resp/reply_limit.h"
 
 /* Stands for the client at the asking node. */
@@ -50,6 +52,9 @@ run_command(struct cmd_call *call)
     call->spec = spec;
     spec->run_here(call);
     cmd_env_refresh(call->env);
+    if (call->reply->errors == 0 && (spec->run_here == admin_client_pause ||
+                                     spec->run_here == admin_client_unpause))
+        features_note_pause(worker_of_call(call));
 }
 
 static void

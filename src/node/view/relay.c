@@ -49,6 +49,7 @@ struct relay {
     struct buf expected; /* the answer to CHECK or CONFIRM */
     struct buf parts;    /* the answers to RUN, one after the other */
     uint16_t differing;  /* a node whose answer was not the expected one */
+    uint16_t absent;     /* a node that was not awaited */
     uint16_t failed;     /* a node that has failed, */
     struct buf error;    /* and its error; empty: it has not answered */
     uint32_t failures;
@@ -95,7 +96,7 @@ is_error(struct bytes value)
 static bool
 awaits(void *self, uint16_t node)
 {
-    const struct relay *relay = self;
+    struct relay *relay = self;
     uint32_t health =
         ring_view_health(ring_view(worker_ring(relay->worker)), node);
 
@@ -111,7 +112,10 @@ awaits(void *self, uint16_t node)
      * start, which must work during an outage. */
     if (relay->spec->view == CMD_VIEW_SETTINGS && relay->round == ROUND_CONFIRM)
         return false;
-    return relay->is_change && !(health & (PEER_DOWN | PEER_RETURNING));
+    if (relay->is_change && !(health & (PEER_DOWN | PEER_RETURNING)))
+        return true;
+    relay->absent = node;
+    return false;
 }
 
 static void
@@ -214,6 +218,19 @@ reply_difference(struct relay *relay)
     buf_deinit(&text);
 }
 
+/* That node may only be cut off, and go on taking writes. */
+static void
+reply_absence(struct relay *relay)
+{
+    struct buf text = {0};
+
+    name_node(relay->worker, relay->absent, &text);
+    reply_errorf(&relay->reply,
+                 "ERR %.*s is down, but the other nodes are paused",
+                 (int)text.used, text.data);
+    buf_deinit(&text);
+}
+
 static void
 reply_merged(struct relay *relay)
 {
@@ -249,6 +266,8 @@ finish(struct relay *relay, struct session *session)
         reply_failure(relay);
     } else if (relay->differing != 0) {
         reply_difference(relay);
+    } else if (relay->spec->view == CMD_VIEW_PAUSE && relay->absent != 0) {
+        reply_absence(relay);
     } else if (relay->spec->view == CMD_VIEW_MONITOR) {
         relay->spec->run_here(&call); /* only now, so no line precedes the OK */
     } else {

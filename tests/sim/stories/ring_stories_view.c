@@ -131,11 +131,32 @@ CASE(view, a_pause_outlasts_the_wait_for_a_crashed_node)
 {
     begin(1);
     sim_crash(sim, 2, true);
-    SAYS(sim, 0, "CLIENT PAUSE 3000 WRITE", OK);
+    HAS(0, "CLIENT PAUSE 3000 WRITE", "is down, but the other nodes are");
     sim_say(sim, 1, OTHER, "INCR k\r\n");
     (void)sim_run_for(sim, 2500);
     SAYS(sim, 0, "EXISTS k", ":0\r\n");
     SAYS_SOON(sim, 0, "EXISTS k", ":1\r\n");
+    sim_free(sim);
+}
+
+CASE(view, a_pause_outlasts_the_restart_of_each_node)
+{
+    begin(2);
+    SAYS(sim, 0, "CLIENT PAUSE 600000 WRITE", OK);
+    for (uint32_t node = 0; node < NODES; node++) {
+        sim_crash(sim, node, false);
+        sim_start(sim, node);
+        sim_say(sim, node, OTHER, "INCR k\r\n");
+        becomes_quiet(sim, NODES, UP_MS);
+        sim_say(sim, node, OTHER, "INCR k\r\n");
+        (void)sim_run_for(sim, 500);
+        SAYS(sim, node, "EXISTS k", ":0\r\n");
+    }
+    SAYS(sim, 0, "CLIENT UNPAUSE", OK);
+    SAYS_SOON(sim, 0, "EXISTS k", ":1\r\n");
+    sim_crash(sim, 1, false);
+    sim_start(sim, 1);
+    SAYS_SOON(sim, 1, "SET after v", OK);
     sim_free(sim);
 }
 

@@ -219,12 +219,12 @@ version_of(struct node *node, enum catalog_kind kind)
 
 void
 access_put_announcement(struct node *node, const struct link *link,
-                        struct buf *out)
+                        bool is_followed, struct buf *out)
 {
     uint64_t users = version_of(node, CATALOG_USERS);
     struct buf records = {0};
 
-    if (users == 0 && link->ring->secrets == NULL &&
+    if (!is_followed && users == 0 && link->ring->secrets == NULL &&
         atomic_load(&node_shared(node)->users.requirepass.announcement) == 0)
         return;
     wire_put_u64(out, users);
@@ -233,24 +233,25 @@ access_put_announcement(struct node *node, const struct link *link,
     wire_put_bytes(out, buf_bytes(&records));
     if (link->ring->secrets != NULL)
         wire_put_u64(out, secrets_fingerprint(link));
+    else if (is_followed)
+        wire_put_u64(out, 0);
     buf_deinit(&records);
 }
 
 void
 access_take_announcement(struct node *node, struct link *link,
-                         struct bytes announcement)
+                         struct wire_reader *reader)
 {
     struct access *access = state_of(node);
-    struct wire_reader reader = wire_reader(announcement);
-    uint64_t users = wire_u64(&reader), password = wire_u64(&reader);
-    struct bytes records = wire_bytes(&reader);
+    uint64_t users = wire_u64(reader), password = wire_u64(reader);
+    struct bytes records = wire_bytes(reader);
 
     lock_take(&access->lock);
     access->heard_users = max_u64(access->heard_users, users);
-    if (!reader.is_bad) {
+    if (!reader->is_bad) {
         access->heard_password = max_u64(access->heard_password, password);
         (void)catalog_merge(node_catalog(node), records);
-        link->peer_secret = wire_u64(&reader);
+        link->peer_secret = wire_u64(reader);
     }
     (void)update(node);
     lock_drop(&access->lock);

@@ -16,6 +16,7 @@
 #include "node/services/service/service.h"
 
 struct diagnosis_sink;
+struct wire_reader;
 
 void access_start(struct node *node, const struct node_config *config);
 void access_end(struct node *node);
@@ -30,11 +31,12 @@ void access_review(struct worker *worker);
 /* Warn while users outlast the files that defined them. On worker 0. */
 void access_check(struct worker *worker, const struct diagnosis_sink *sink);
 
-/* The part of the FEATURES frame that names this node's users and passwords. */
+/* The part of the FEATURES frame that names this node's users and passwords.
+ * If other fields follow, it leaves out none of its own. */
 void access_put_announcement(struct node *node, const struct link *link,
-                             struct buf *out);
+                             bool is_followed, struct buf *out);
 void access_take_announcement(struct node *node, struct link *link,
-                              struct bytes announcement);
+                              struct wire_reader *reader);
 /* Without a ring secret, the bus accepts the present requirepass. */
 void access_set_bus_password(struct node *node);
 /* Call before each step of a stranger's handshake, so that a change of password

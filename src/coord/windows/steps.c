@@ -99,17 +99,20 @@ send_to_piece(struct coord *coord, struct window *window,
 
 /* ---- HOLD ---- */
 
-/* Workers need not agree on this. Holds of different ordering sets only exclude
- * each other. Return false if no set can order now. */
+/* Slot 0's set comes first, which an operator can look up. Workers need not
+ * agree: holds of different ordering sets only exclude each other. Return false
+ * if no set can order now. */
 static bool
 choose_orderer(const struct coord *coord, struct window *window)
 {
     const struct sets *sets = coord->ordered.sets;
     const struct sets_status *status = sets_status(sets);
+    uint32_t first = ring_set_index(sets_id(sets, 0));
     struct set_route route;
 
     for (uint32_t i = 0; i < status->total; i++) {
-        uint64_t id = status->epoch << RING_SET_INDEX_BITS | i;
+        uint64_t id =
+            status->epoch << RING_SET_INDEX_BITS | (first + i) % status->total;
         bool is_at_home;
 
         if (!sets_route(sets, id, &route) || route.primary == RING_NOBODY ||

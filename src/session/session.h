@@ -65,6 +65,7 @@ struct session {
     struct buf held;           /* what a WAITING command has already replied */
     size_t pushed_behind;    /* bytes of pushes behind its commands in flight */
     struct blocked *blocked; /* its WAITING command; blocked/ owns it */
+    uint64_t backlog_hash;   /* of a key; see blocked/backlog.h */
     int64_t sleep_until_ms;  /* monotonic, of a WAITING sleeper; 0: none */
     bool is_closing;         /* flush, then close */
     bool is_draining;        /* a request was refused: input is discarded */

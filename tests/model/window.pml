@@ -385,6 +385,21 @@ proctype faults()
 #define FOUND (held[key / 2] & (is_write -> USERS(BIT(key)) : WRITERS(BIT(key))))
 #endif
 
+/* With PEEKS, a waiting command may learn once which windows are not ordered. */
+#ifdef PASS_ORDERED
+#define UNORDERED WINDOWS
+#else
+#define UNORDERED (WINDOWS & ~logged)
+#endif
+
+inline peek(passable)
+{
+    if
+    :: d_step { found & UNORDERED & passable -> found = found & ~(UNORDERED & passable) }
+    :: skip
+    fi
+}
+
 /* It waits for the records that it found, and passes younger ones. */
 proctype lone()
 {
@@ -398,6 +413,9 @@ proctype lone()
         if :: is_write = true :: WATCHED != 0 -> is_write = false fi;
         d_step { found = FOUND; follow(command, answered) }
     }
+#ifdef PEEKS
+    peek(WINDOWS);
+#endif
     d_step {
         !(held[key / 2] & found) && !(locks & BIT(key)) &&
         !(is_write && IS_WATCHED(key / 2, BIT(key))) ->
@@ -446,6 +464,9 @@ proctype place(byte p)
         :: else
         fi
     }
+#ifdef PEEKS
+    peek(admitted[p]);
+#endif
     atomic {
         !(held[0] & found) && !IS_WATCHED(0, 3) ->
 finish:

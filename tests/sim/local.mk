@@ -276,6 +276,7 @@ check_PROGRAMS += tests/sim/exact_swarm
 unsanitized_programs += tests/sim/exact_swarm
 tests_sim_exact_swarm_SOURCES = tests/sim/swarms/exact_swarm.c \
 	tests/sim/swarms/exact_check.c tests/sim/swarms/exact_clients.c \
+	tests/sim/swarms/exact_gates.c \
 	tests/sim/swarms/exact_graph.c tests/sim/swarms/exact_history.c \
 	tests/sim/swarms/exact_requests.c \
 	tests/sim/ordered_disk.c tests/sim/ordered_faults.c \

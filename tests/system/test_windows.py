@@ -552,7 +552,8 @@ def test_other_sets_work_while_the_ordering_set_has_no_quorum(start_six):
     for node in frozen:
         node.pause()
     # This window may stay in doubt. Its SETs must not return after the DELs.
-    writer.send(*mset(doomed, 1))
+    with contextlib.suppress(ConnectionError):
+        writer(*mset(doomed, 1))
     with groups.running(*others[:3]) as await_steps:
         await_steps(20)
     deleted = [key for key in doomed if remover("DEL", key) == ":1"]
@@ -591,6 +592,33 @@ def test_a_stuck_del_spares_later_writes(start_six):
     ring.start()
     await_no_holds(ring)
     assert get_each(client, keys) == [b"new"] * len(keys)
+
+
+@FULL
+def test_no_command_misses_a_write_that_is_stuck(start_six):
+    """Its primary cannot know that the client has had no OK."""
+    ring = start_six("--quorum-timeout-ms", 1000,
+                     "--quorum-error-disconnect", "blocking")
+    orderer, owners = ordering_set(ring)
+    frozen = {orderer, next(iter(owners - {orderer}))}
+    keys = list({primary: key for key, primary, owners in placed_keys(ring)
+                 if primary not in frozen and not frozen <= owners}.values())
+    client = connect(next(node for node in ring if node not in frozen))
+    assert client(*mset(keys, "old")) == OK
+    await_no_holds(ring)
+    for node in frozen:
+        node.pause()
+    assert client(*mset(keys, "stuck")).startswith("-UNCERTAIN")
+    assert client("GET", keys[0]).startswith("-BUSY")
+    # This would keep the old value, and the piece would then skip its own.
+    assert client("EXPIRE", keys[0], 1000).startswith("-BUSY")
+    assert client("SET", keys[0], "new") == OK
+    assert client("EXPIRE", keys[0], 1000) == ":1"
+    assert client("GET", keys[0]) == b"new"
+    for node in frozen:
+        node.resume()
+    await_no_holds(ring)
+    assert client("GET", keys[0]) == b"new"
 
 
 @FULL
@@ -690,3 +718,27 @@ def test_the_home_reads_whole_what_another_data_centre_writes(make_ring):
             groups.running(west[0], west[1], east[0]) as await_steps:
         await_steps(10)
     await_no_holds(ring)
+
+
+@FULL
+def test_the_home_does_not_wait_for_a_window_from_abroad(make_ring):
+    ring, east, west = start_two(make_ring, 4, "--replicas", "east:3", "west:3",
+                                 "--home-datacenter", "east", relay=True)
+    ring.start()
+    keys = list(led_keys(ring).values())
+    writer, reader = connect(west[0]), connect(east[0])
+
+    def reads_past_holds():
+        assert reader(*mset(keys, "old")) == OK
+        await_no_holds(east)
+        denials = total(east, "window_denials")
+        writer.send(*mset(keys, "new"))
+        wait_for(lambda: total(east, "held_keys") > 0, "the holds")
+        value = reader("GET", keys[0])
+        assert writer.reply() == OK
+        assert get_each(reader, keys) == [b"new"] * len(keys)
+        # Had it waited, it would have seen the new value or caused a denial.
+        return value == b"old" and total(east, "window_denials") == denials
+
+    with delayed(ring, east, west, 0.1):
+        wait_for(reads_past_holds, "a read that does not wait")

@@ -95,6 +95,14 @@ find_ordered_keys(const struct cross *cross)
 }
 
 void
+cross_placement_learn_keys(struct coord *coord, const struct store_key *keys,
+                           uint32_t count, uint64_t ordered)
+{
+    if (coord->learning == NULL) coord->learning = learning_new();
+    learning_note(coord->learning, keys, count, ordered, coord_now(coord));
+}
+
+void
 cross_placement_learn(const struct cross *cross)
 {
     struct coord *coord = cross->coord;
@@ -103,9 +111,8 @@ cross_placement_learn(const struct cross *cross)
     if (!(cross->flags & BRANCH_WRITES) || coord_is_alone(coord) ||
         set->count < 2 || route_has_one_set(coord, set->keys, set->count))
         return;
-    if (coord->learning == NULL) coord->learning = learning_new();
-    learning_note(coord->learning, set->keys, set->count,
-                  find_ordered_keys(cross), coord_now(coord));
+    cross_placement_learn_keys(coord, set->keys, set->count,
+                               find_ordered_keys(cross));
 }
 
 void
@@ -129,9 +136,7 @@ cross_placement_learn_exec(struct coord *coord, const struct cmd_call *call)
         key = store_key(call->store, command.db, command.args[1]);
         if ((at = key_set_find(&set, &key)) < 64) ordered |= UINT64_C(1) << at;
     }
-    if (coord->learning == NULL) coord->learning = learning_new();
     if (set.count >= 2)
-        learning_note(coord->learning, set.keys, set.count, ordered,
-                      coord_now(coord));
+        cross_placement_learn_keys(coord, set.keys, set.count, ordered);
     key_set_deinit(&set);
 }

@@ -9,6 +9,7 @@
 struct cmd_call;
 struct coord;
 struct cross;
+struct store_key;
 
 /* Before an attempt, on the fiber: wait while known keys are being moved, and
  * then look up their slots again.
@@ -25,5 +26,9 @@ void cross_placement_learn(const struct cross *cross);
 /* The same for a located EXEC across sets that joins a window. */
 void cross_placement_learn_exec(struct coord *coord,
                                 const struct cmd_call *call);
+/* The same for keys of several sets. `ordered` is as in learning_note(). */
+void cross_placement_learn_keys(struct coord *coord,
+                                const struct store_key *keys, uint32_t count,
+                                uint64_t ordered);
 
 #endif

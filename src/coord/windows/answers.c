@@ -6,6 +6,7 @@
 #include "coord/scatter/divide.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/waits.h"
+#include "redis/command/attempt.h"
 #include "redis/command/notify.h"
 #include "redis/resp/quorum_error.h"
 
@@ -13,6 +14,9 @@ enum {
     REST_MS = 2, /* before a refused command tries again */
     /* A command of several sets then becomes a transaction. */
     CONFLICTS_MAX = 3,
+    /* A bundle outwaits a claim first. Its transaction would renew that, and so
+     * keep every other bundle out. */
+    BUNDLE_CONFLICTS_MAX = 100,
     TIMEOUTS_MAX = 5,
 };
 
@@ -189,8 +193,10 @@ mark_chosen(struct coord *coord, const struct window *window)
         struct window_member *member = &members[i];
         struct queue_item *item = member->item;
 
-        if (abandoned_may_be_item(coord, item) &&
-            abandoned_check_item(coord, item))
+        if ((abandoned_may_be_item(coord, item) &&
+             abandoned_check_item(coord, item)) ||
+            (UNLIKELY(item->is_bundled) &&
+             item->queue->unordered != item->queue->bundle_size))
             member->fate = HOLD_ALONE;
         member->is_chosen = member->fate < HOLD_LATER &&
                             item->queue->cut != cut &&
@@ -241,7 +247,8 @@ window_answers_choose(struct coord *coord, struct window *window)
         if (LIKELY(member->fate == HOLD_HELD)) continue;
         if (member->is_chosen) {
             answer_failed(&tally, window, member);
-        } else if (member->fate == HOLD_LATER || member->item->kind.set == 0) {
+        } else if (member->fate == HOLD_LATER || member->item->kind.set == 0 ||
+                   (member->fate == HOLD_LOCKED && member->item->is_bundled)) {
             window->release_ms = coord_now(coord) + REST_MS;
         }
     }
@@ -249,8 +256,15 @@ window_answers_choose(struct coord *coord, struct window *window)
     return true;
 }
 
-/* A command of one set can wait for a lock at its primary, in a fair queue. A
- * pause, an election or a slow set is no reason to leave windows. */
+/* A command of one set can wait for a lock at its primary, in a fair queue. */
+static uint32_t
+conflicts_max(const struct queue_item *item)
+{
+    if (item->is_bundled) return BUNDLE_CONFLICTS_MAX;
+    return item->kind.set != 0 ? 1 : CONFLICTS_MAX;
+}
+
+/* A pause, an election or a slow set is no reason to leave windows. */
 static void
 judge_return(struct coord *coord, const struct window_member *member)
 {
@@ -258,11 +272,14 @@ judge_return(struct coord *coord, const struct window_member *member)
     int64_t age_ms = coord_wall(coord) - (int64_t)(item->began_us / 1000);
 
     item->was_returned = true;
-    if (member->fate == HOLD_LOCKED && !item->is_bundled) item->conflicts++;
-    if (member->fate != HOLD_ALONE &&
-        item->conflicts < (item->kind.set != 0 ? 1 : CONFLICTS_MAX) &&
+    if (member->fate == HOLD_LOCKED) item->conflicts++;
+    if (member->fate != HOLD_ALONE && item->conflicts < conflicts_max(item) &&
         age_ms < TIMEOUTS_MAX * coord->timeout_ms)
         return;
+    if (item->is_bundled) {
+        item->queue->bundle_size = 0;
+        return;
+    }
     item->avoids_window = true;
     item->is_alone |= item->kind.set != 0;
     stat_add(&coord->stats.window_fallbacks);
@@ -271,16 +288,26 @@ judge_return(struct coord *coord, const struct window_member *member)
 void
 window_answers_release(struct coord *coord, struct window *window)
 {
-    uint32_t count;
+    uint32_t count, returned = 0;
     struct window_member *members = window_members(window, &count);
 
     for (uint32_t i = 0; i < count; i++) {
+        if (members[i].item == NULL || members[i].is_chosen) continue;
+        judge_return(coord, &members[i]);
+        returned++;
+    }
+    for (uint32_t i = 0; returned > 0 && i < count; i++) {
         struct queue_item *item = members[i].item;
 
         if (item == NULL || members[i].is_chosen) continue;
-        judge_return(coord, &members[i]);
         members[i].item = NULL;
         item->is_windowed = false;
+        if (item->is_bundled && item->queue->bundle_size == 0) {
+            note_settled(coord, item);
+            client_queue_answer(coord, item,
+                                BYTES_LIT("-" ATTEMPT_UNBUNDLED "\r\n"));
+            continue;
+        }
         stat_add(&coord->stats.retries);
         client_queue_return(coord, item);
         note_settled(coord, item);

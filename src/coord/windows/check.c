@@ -1,5 +1,6 @@
 #include "coord/windows/check.h"
 
+#include "coord/windows/access.h"
 #include "coord/windows/passage.h"
 
 static void
@@ -16,7 +17,7 @@ check_key(const struct ledger *ledger, const struct ledger_lock *own)
         ASSERT_RULE(7, passage_are_compatible(&other->note,
                                               ledger_set_at(piece, 0),
                                               piece->copies));
-        ASSERT_RULE(11, !(own->watches && lock->writes));
+        ASSERT_RULE(11, !access_excludes(own->access, lock->access));
     }
 }
 

@@ -68,7 +68,8 @@ struct window_head {
     enum window_step step;
     uint8_t flags;
     uint64_t window;
-    uint64_t stamp;    /* in a hold: above all that its slots had seen */
+    /* In a hold: above all that its slots had seen. ASK: the asker's serial. */
+    uint64_t stamp;
     uint64_t previous; /* RUN: the window that goes first in this set, or 0 */
     uint64_t set;      /* to which the request goes */
     uint64_t orderer;  /* in ASK: the set that asks */

@@ -13,8 +13,10 @@
 #include "coord/one_set/entry.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/parallel.h"
+#include "coord/windows/access.h"
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
+#include "redis/command/attempt.h"
 #include "redis/command/clock.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -39,9 +41,9 @@ struct holding {
     const struct window_head *head;
     struct piece_command *commands;
     uint32_t count;
-    size_t growth; /* of strings, by the commands so far */
-    bool has_watches;
-    struct key_set written; /* so far, if it has watches */
+    size_t growth;          /* of strings, by the commands so far */
+    uint8_t forbidden;      /* the effects that any of its commands forbids */
+    struct key_set written; /* so far, with such an effect */
 };
 
 /* A seal, a backup and a flush each wait for an empty ledger. */
@@ -142,9 +144,8 @@ measure(struct holding *holding)
     for (uint32_t i = 0; i < holding->count; i++) {
         struct piece_command *command = &holding->commands[i];
 
-        if (command->spec == NULL) {
-            holding->has_watches = true;
-        } else if (command->spec->flags & CMD_NESTS) {
+        if (command->spec == NULL) continue;
+        if (command->spec->flags & CMD_NESTS) {
             if (value_bytes(holding, command) > SCRIPT_BYTES_MAX)
                 command->fate = HOLD_ALONE;
         } else if (command->spec->batching == CMD_BATCHING_LARGE &&
@@ -191,6 +192,8 @@ judge_in_store(const struct holding *holding, const struct cmd_call *one)
     if (cmd_is_excluded(one)) return HOLD_LOCKED;
     if (window_is_request(one->spec))
         return has_changed(one) ? HOLD_CHANGED : HOLD_HELD;
+    if (UNLIKELY(one->spec->flags & CMD_ATTEMPT))
+        return attempt_has_its_needs(one) ? HOLD_HELD : HOLD_ALONE;
     if (!piece_may_grow(one->spec)) return HOLD_HELD;
     /* A script may only delete, and must then still run. */
     if (!exec->has_room)
@@ -235,6 +238,9 @@ screen_in_store(struct holding *holding)
 
         if (command->fate != HOLD_HELD) continue;
         piece_focus(coord, &one, &holding->call, command);
+        command->access =
+            command->spec != NULL ? access_of(&one) : ACCESS_OF_WATCH;
+        holding->forbidden |= command->access.forbids;
         command->fate = (uint8_t)judge_in_store(holding, &one);
         if (command->fate != HOLD_HELD || !command->is_large) continue;
         if (early->used > READ_BYTES_MAX && !(command->flags & PIECE_PART)) {
@@ -249,7 +255,7 @@ screen_in_store(struct holding *holding)
 
 static enum hold_fate
 judge_key(const struct holding *holding, const struct store_key *key,
-          uint32_t access)
+          struct ledger_access access)
 {
     const struct local_set *local = holding->exec->local;
     const struct ledger *ledger = &local->ledger;
@@ -262,28 +268,23 @@ judge_key(const struct holding *holding, const struct store_key *key,
          (lock = ledger_next_hold(ledger, key->hash, lock));) {
         if (!passage_are_compatible(&lock->record->note, holding->head->orderer,
                                     holding->head->flags & WINDOW_WIDE) ||
-            (lock->watches && access == 0) ||
-            (lock->writes && (access & LEDGER_WATCHES)))
+            access_excludes(lock->access, access))
             return HOLD_LOCKED;
     }
     return HOLD_HELD;
 }
 
-static uint32_t
-access_of(const struct piece_command *command)
-{
-    if (command->spec == NULL) return LEDGER_READS | LEDGER_WATCHES;
-    return command->spec->flags & CMD_WRITE ? 0 : LEDGER_READS;
-}
-
-/* Return false if an earlier command of the piece writes the watched key. */
+/* Return false if an earlier command of the piece may have an effect on the key
+ * that this one forbids. */
 static NOINLINE bool
-keeps_watches(struct holding *holding, const struct store_key *key,
-              uint32_t access)
+follows_piece(struct holding *holding, const struct store_key *key,
+              struct ledger_access access)
 {
-    if (access == 0) return key_set_add(&holding->written, key) != KEY_SET_NONE;
-    return !(access & LEDGER_WATCHES) ||
-           key_set_find(&holding->written, key) == KEY_SET_NONE;
+    if (access.forbids != 0 &&
+        key_set_find(&holding->written, key) != KEY_SET_NONE)
+        return false;
+    return !(access.does & holding->forbidden) ||
+           key_set_add(&holding->written, key) != KEY_SET_NONE;
 }
 
 /* Append the keys of the commands that are held. */
@@ -293,16 +294,16 @@ screen_in_ledger(struct holding *holding, struct buf *out)
     for (uint32_t i = 0; i < holding->count; i++) {
         struct piece_command *command = &holding->commands[i];
         const struct store_key *keys = &holding->call.keys[command->first_key];
-        uint32_t access = access_of(command);
+        struct ledger_access access = command->access;
         size_t start = out->used;
 
         for (uint32_t k = 0;
              k < command->key_count && command->fate == HOLD_HELD; k++) {
             command->fate = (uint8_t)judge_key(holding, &keys[k], access);
-            if (UNLIKELY(holding->has_watches) &&
-                !keeps_watches(holding, &keys[k], access))
+            if (UNLIKELY(holding->forbidden != 0) &&
+                !follows_piece(holding, &keys[k], access))
                 command->fate = HOLD_LOCKED;
-            ledger_key_write(out, keys[k].slot | access, keys[k].hash);
+            ledger_hold_write(out, keys[k].slot, keys[k].hash, access);
         }
         if (command->fate != HOLD_HELD) out->used = start;
     }

@@ -5,6 +5,8 @@
 #include "cluster/replication/host/pause.h"
 #include "cluster/replication/host/transactions.h"
 #include "coord/quorum.h"
+#include "coord/windows/access.h"
+#include "coord/windows/recovery.h"
 
 /* A waiting request renews its place at each attempt. No rule depends on this
  * time: one that has lost its place waits for all holds again. */
@@ -13,7 +15,7 @@ enum { PLACE_MS = 100 };
 static inline bool
 conflicts(const struct ledger_lock *lock, const struct cmd_call *call)
 {
-    return lock->writes || (call->spec->flags & CMD_WRITE);
+    return lock->access.does != 0 || (access_of(call).does & lock->notices);
 }
 
 static const struct ledger_record *
@@ -83,35 +85,51 @@ is_younger(struct standing standing, const struct ledger_lock *lock,
            const struct cmd_call *call)
 {
     const struct ledger_record *hold = lock->record, *place = standing.place;
-    bool writes = (call->spec->flags & CMD_WRITE) != 0;
 
     if (hold == place) return true;
-    if (hold->serial <= standing.found || (writes && lock->watches))
+    if (hold->serial <= standing.found ||
+        (access_of(call).does & lock->access.forbids))
         return false;
-    if (place == NULL) return lock->writes;
+    if (place == NULL) return lock->access.does != 0;
     return hold->note.kind == LEDGER_PLACE ||
            passage_are_compatible(&hold->note, ledger_set_at(&place->note, 0),
                                   place->note.copies);
 }
 
-/* Nobody knows if such a piece will run. A command that would run without a
- * quorum does not wait for that either. */
-static NOINLINE bool
-is_passed_in_outage(const struct coord *coord, const struct op *op,
-                    const struct ledger_record *hold,
-                    const struct cmd_call *call)
+static bool
+lacks_quorum(const struct coord *coord, uint64_t set)
 {
     struct set_route route;
+
+    return sets_route(coord->ordered.sets, set, &route) &&
+           route.is_without_quorum;
+}
+
+static bool
+replaces_value(const struct cmd_call *call)
+{
+    return write_class_of(call->spec, call->args, call->arg_count) >=
+           WRITE_DELETE;
+}
+
+/* Nobody knows if such a piece will run, and its client may have had OK. So in
+ * a set with a quorum, a sloppy command passes it only if the piece cannot
+ * change that command's result. */
+static NOINLINE bool
+is_passed_in_outage(const struct coord *coord, const struct op *op,
+                    const struct local_set *local,
+                    const struct ledger_lock *lock, const struct cmd_call *call)
+{
     struct impact_quorums needs;
 
     if (op_is_batch(op) || op_is_branch(op) ||
-        !sets_route(coord->ordered.sets, ledger_set_at(&hold->note, 0),
-                    &route) ||
-        !route.is_without_quorum)
+        !lacks_quorum(coord, ledger_set_at(&lock->record->note, 0)))
         return false;
     needs = quorum_needs(coord, call);
     return !needs.is_strict && !needs.is_per_datacenter &&
-           !op_is_watching(call);
+           !op_is_watching(call) &&
+           (lock->access.does == 0 || lock->is_overwritten ||
+            replaces_value(call) || lacks_quorum(coord, local->set->id));
 }
 
 /* With `exec`, note what passing means for the execution. */
@@ -136,7 +154,7 @@ find_obstacle(const struct coord *coord, const struct op *op,
                 !(op->set.has_standins && hold->note.kind == LEDGER_PIECE &&
                   hold->note.copies == 0)) {
                 if (exec != NULL) hold->passed_ms = call->wall_ms;
-            } else if (is_passed_in_outage(coord, op, hold, call)) {
+            } else if (is_passed_in_outage(coord, op, local, lock, call)) {
                 if (exec != NULL) exec->is_after_holds = true;
             } else {
                 oldest = older(oldest, hold);
@@ -154,11 +172,28 @@ passage_obstacle(const struct coord *coord, const struct op *op,
     return find_obstacle(coord, op, local, call, NULL);
 }
 
+static NOINLINE void
+note_overwritten(const struct execution *exec, const struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        for (struct ledger_lock *lock = NULL;
+             (lock =
+                  ledger_next_hold(&exec->local->ledger, keys[i].hash, lock));)
+            lock->is_overwritten = true;
+    }
+}
+
 bool
 passage_allows(struct execution *exec, const struct cmd_call *call)
 {
-    return find_obstacle(exec->coord, exec->op, exec->local, call, exec) ==
-           NULL;
+    if (find_obstacle(exec->coord, exec->op, exec->local, call, exec) != NULL)
+        return false;
+    if (UNLIKELY(exec->is_after_holds) && replaces_value(call))
+        note_overwritten(exec, call);
+    return true;
 }
 
 /* ---- Places ---- */
@@ -178,7 +213,9 @@ needs_place(const struct local_set *local, const struct cmd_call *call,
              (lock = ledger_next_hold(&local->ledger, keys[i].hash, lock));) {
             const struct ledger_note *hold = &lock->record->note;
 
-            is_needed |= !lock->writes && conflicts(lock, call);
+            is_needed |= conflicts(lock, call) &&
+                         (lock->access.does == 0 ||
+                          (access_of(call).does & lock->access.forbids));
             if (is_first) {
                 *orderer = ledger_set_at(hold, 0);
                 *is_wide = hold->copies;
@@ -220,7 +257,8 @@ take_place(struct coord *coord, struct op *op, struct local_set *local,
 {
     struct ledger_note note = {.kind = LEDGER_PLACE};
     struct buf *fields = &coord->windows.fields;
-    uint32_t access = call->spec->flags & CMD_WRITE ? 0 : LEDGER_READS, count;
+    struct ledger_access access = {.does = access_of(call).does};
+    uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
     uint64_t orderer = 0;
 
@@ -230,7 +268,7 @@ take_place(struct coord *coord, struct op *op, struct local_set *local,
     fields->used = 0;
     wire_put_u64(fields, orderer);
     for (uint32_t i = 0; i < count; i++)
-        ledger_key_write(fields, keys[i].slot | access, keys[i].hash);
+        ledger_hold_write(fields, keys[i].slot, keys[i].hash, access);
     note.transaction = op->passage.place =
         hash_mix(op->passage.tenure, local->sets->ledgers.serial) | UINT64_C(1)
                                                                         << 63;
@@ -253,8 +291,12 @@ passage_wait(struct coord *coord, struct op *op, struct local_set *local,
          ledger_find(&local->ledger, passage->place) == NULL))
         *passage = (struct passage){tenure, local->sets->ledgers.serial, 0};
     if (passage->place == 0) take_place(coord, op, local, call);
-    if (passage->place == 0) return obstacle->serial <= passage->found;
-    place = ledger_find(&local->ledger, passage->place);
+    place = passage->place != 0 ? ledger_find(&local->ledger, passage->place)
+                                : NULL;
+    window_recovery_await(
+        coord, local, ledger_find(&local->ledger, obstacle->note.transaction),
+        place != NULL ? place->serial : passage->found);
+    if (place == NULL) return obstacle->serial <= passage->found;
     place->resolve_ms = coord_now(coord) + PLACE_MS;
     return obstacle->serial < place->serial;
 }

@@ -33,6 +33,7 @@ struct piece_command {
     uint32_t position; /* among all commands of the piece */
     uint32_t first_arg, arg_count, first_key, key_count;
     uint8_t flags, db;
+    struct ledger_access access;
     uint8_t fate;        /* enum hold_fate */
     bool is_large;       /* a read whose reply should stay out of the log */
     bool is_overwritten; /* a later sloppy write has one of its keys */

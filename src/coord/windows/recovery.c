@@ -13,19 +13,42 @@
 #include "coord/windows/passage.h"
 #include "coord/windows/request.h"
 
-enum { SWEEP_MS = 20, PATIENCE_MS = 50, AGAIN_MS = 100 };
+enum { SWEEP_MS = 20, LATE_MS = 5, PATIENCE_MS = 50, AGAIN_MS = 100 };
+
+static bool
+is_distant(const struct coord *coord, const struct window_head *piece)
+{
+    const struct ring_view *view = coord->view;
+
+    return ring_view_dc(view, piece->origin.session >> 8) !=
+           ring_view_dc(view, view->self);
+}
+
+/* The RUN of a distant coordinator is a round trip of the WAN away. */
+void
+window_recovery_await(struct coord *coord, const struct local_set *local,
+                      struct ledger_record *piece, uint64_t since)
+{
+    struct window_head head;
+
+    if (piece->note.kind != LEDGER_PIECE || piece->is_awaited ||
+        piece->asked > since || !window_head_read(piece->note.head, &head) ||
+        (!is_distant(coord, &head) &&
+         coord_now(coord) - piece->since_ms <
+             LATE_MS + 2 * local->windows.held_us / 1000))
+        return;
+    piece->is_awaited = true;
+    coord->windows.sweep_ms = 0;
+}
 
 static int64_t
 patience_ms(struct coord *coord, const struct local_set *local,
             const struct window_head *piece)
 {
-    const struct ring_view *view = coord->view;
     int64_t more_ms = 4 * local->windows.held_us / 1000;
 
     if (more_ms > coord->timeout_ms) more_ms = coord->timeout_ms;
-    if (ring_view_dc(view, piece->origin.session >> 8) !=
-        ring_view_dc(view, view->self))
-        more_ms += 3 * coord_link_farthest_ms(coord);
+    if (is_distant(coord, piece)) more_ms += 3 * coord_link_farthest_ms(coord);
     return PATIENCE_MS + more_ms;
 }
 
@@ -55,6 +78,7 @@ ask(struct coord *coord, const struct local_set *local,
     struct ledger_record *first, struct buf *ops)
 {
     const struct window_head head = {.step = WINDOW_ASK,
+                                     .stamp = ++local->sets->ledgers.serial,
                                      .set = ledger_set_at(&first->note, 0),
                                      .orderer = local->set->id};
     struct buf body = {0};
@@ -63,6 +87,7 @@ ask(struct coord *coord, const struct local_set *local,
          record = ledger_next(&local->ledger, record)) {
         if (ledger_set_at(&record->note, 0) != head.set) continue;
         record->is_awaited = false;
+        record->asked = head.stamp;
         if (!is_overdue(coord, local, record)) continue;
         record->resolve_ms = INT64_MAX;
         wire_put_bytes(&body, record->note.head);
@@ -134,6 +159,26 @@ is_absent(struct wire_reader answer, uint64_t window)
     return !answer.is_bad;
 }
 
+/* A piece that was unordered after a command came is as good as a younger one
+ * (README, rule 10). */
+static void
+renew_unordered(struct coord *coord, struct local_set *local,
+                const struct window_head *question, struct bytes reply)
+{
+    struct wire_reader answer;
+
+    if (!window_open_reply(reply, &answer)) return;
+    for (struct ledger_record *record = NULL;
+         (record = ledger_next(&local->ledger, record));) {
+        if (record->note.kind == LEDGER_PIECE &&
+            record->serial < question->stamp &&
+            ledger_set_at(&record->note, 0) == question->set &&
+            is_absent(answer, record->note.transaction))
+            record->serial = question->stamp;
+    }
+    set_locks_wake(coord);
+}
+
 /* Only the pieces that were named have been denied, if they are not listed. */
 static void
 conclude(struct coord *coord, struct local_set *local, struct bytes asked,
@@ -175,10 +220,12 @@ take_answers(struct coord *coord, struct buf *ops)
 
         (void)wire_bytes(&args);
         (void)wire_bytes(&args);
-        if (window_head_read(wire_bytes(&args), &head) &&
-            head.step == WINDOW_ASK &&
-            (local = sets_find(coord->ordered.sets, head.orderer)) != NULL)
-            conclude(coord, local, wire_bytes(&args), reply, ops);
+        if (!window_head_read(wire_bytes(&args), &head) ||
+            head.step != WINDOW_ASK ||
+            (local = sets_find(coord->ordered.sets, head.orderer)) == NULL)
+            continue;
+        renew_unordered(coord, local, &head, reply);
+        conclude(coord, local, wire_bytes(&args), reply, ops);
     }
     buf_deinit(&coord->windows.answers);
 }

@@ -7,6 +7,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/windows/check.h"
 #include "coord/windows/piece.h"
+#include "coord/windows/recovery.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -354,23 +355,6 @@ note_lifetime(struct local_set *local, const struct ledger_record *piece)
     local->windows.held_us += (held_us - local->windows.held_us) / 16;
 }
 
-/* The RUN of a distant coordinator is a round trip of the WAN away. */
-static void
-await_previous(struct execution *exec, struct ledger_record *previous)
-{
-    const struct ring_view *view = exec->coord->view;
-    struct window_head head;
-
-    if (window_head_read(previous->note.head, &head) &&
-        ring_view_dc(view, head.origin.session >> 8) !=
-            ring_view_dc(view, view->self) &&
-        !previous->is_awaited) {
-        previous->is_awaited = true;
-        exec->coord->windows.sweep_ms = 0;
-    }
-    set_locks_await(exec->coord, exec->op);
-}
-
 void
 run_execute(struct execution *exec, const struct cmd_call *request,
             const struct window_head *head)
@@ -400,7 +384,11 @@ run_execute(struct execution *exec, const struct cmd_call *request,
         return;
     }
     if (previous != NULL && is_sound) {
-        await_previous(exec, previous);
+        struct passage *passage = &exec->op->passage;
+
+        if (passage->found == 0) passage->found = local->sets->ledgers.serial;
+        window_recovery_await(exec->coord, local, previous, passage->found);
+        set_locks_await(exec->coord, exec->op);
         return;
     }
     notes->used = 0;

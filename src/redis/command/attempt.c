@@ -1,9 +1,10 @@
 #include "redis/command/attempt.h"
 
 #include "redis/command/families.h"
+#include "redis/command/supply.h"
 
-enum { NOTICE_TAG = '!', NOTICE_BYTES = 22 };
-enum { NOTICE_READY = 1, NOTICE_HAS_RETRY = 2 };
+enum { NOTICE_TAG = '!', NOTICE_BYTES = 23 };
+enum { NOTICE_READY = 1, NOTICE_HAS_RETRY = 2, NOTICE_HAS_KEY = 4 };
 
 void
 attempt_deinit(struct attempt *attempt)
@@ -71,6 +72,7 @@ attempt_read_notice(struct bytes reply, struct notice *notice)
     flags = wire_u8(&reader);
     notice->is_ready = (flags & NOTICE_READY) != 0;
     notice->retry_ms = flags & NOTICE_HAS_RETRY ? wire_u16(&reader) : 0;
+    notice->ready_key = flags & NOTICE_HAS_KEY ? wire_u8(&reader) : 0;
     notice->rewrites = wire_rest(&reader);
     return true;
 }
@@ -149,6 +151,55 @@ attempt_prefers_primary(const struct cmd_call *call)
     return (attempt.flags & ATTEMPT_PROBE) != 0;
 }
 
+enum attempt_role
+attempt_role_of(const struct cmd_call *call)
+{
+    struct attempt attempt;
+    const struct cmd_spec *spec = unwrap(call->args, call->arg_count, &attempt);
+    bool is_bundled = (attempt.flags & ATTEMPT_BUNDLED) != 0;
+
+    if (spec == NULL || !(spec->flags & CMD_WRITE) || attempt_is_move(spec))
+        return ATTEMPT_OTHER;
+    if (attempt_is_gathering(spec))
+        return is_bundled ? ATTEMPT_NEEDS_GROUPS : ATTEMPT_DELIVERS;
+    return is_bundled && (attempt.flags & ATTEMPT_WATCHES)
+               ? ATTEMPT_NEEDS_ABSENCE
+               : ATTEMPT_POPS;
+}
+
+/* The last GROUP counts. Its other options have only numbers for values. */
+static struct bytes
+group_of(const struct cmd_call *call)
+{
+    struct bytes group = {0};
+
+    for (uint32_t at = ATTEMPT_PREFIX_ARGS; at + 2 < call->key_args[0]; at++) {
+        if (!cmd_arg_is(call, at, "group")) continue;
+        group = call->args[at + 1];
+        at += 2;
+    }
+    return group;
+}
+
+bool
+attempt_has_its_needs(const struct cmd_call *call)
+{
+    enum attempt_role role = attempt_role_of(call);
+
+    if (role != ATTEMPT_NEEDS_GROUPS && role != ATTEMPT_NEEDS_ABSENCE)
+        return true;
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        const struct store_key *key = &call->keys[i];
+
+        if (role == ATTEMPT_NEEDS_ABSENCE
+                ? store_live_version(call->store, key, call->wall_ms) != 0
+                : !supply_has_group(call->store, key, group_of(call),
+                                    call->wall_ms))
+            return false;
+    }
+    return true;
+}
+
 static int32_t
 find_keys(const struct bytes *args, uint32_t arg_count, uint32_t *at)
 {
@@ -175,8 +226,10 @@ reply_notice(struct reply *reply, const struct notice *notice)
     wire_put_u64(&reply->out, (uint64_t)notice->timeout_ms);
     wire_put_u8(&reply->out,
                 (notice->is_ready ? NOTICE_READY : 0) |
-                    (notice->retry_ms != 0 ? NOTICE_HAS_RETRY : 0));
+                    (notice->retry_ms != 0 ? NOTICE_HAS_RETRY : 0) |
+                    (notice->ready_key != 0 ? NOTICE_HAS_KEY : 0));
     if (notice->retry_ms != 0) wire_put_u16(&reply->out, notice->retry_ms);
+    if (notice->ready_key != 0) wire_put_u8(&reply->out, notice->ready_key);
     wire_put_raw(&reply->out, notice->rewrites);
 }
 
@@ -201,6 +254,10 @@ run_attempt(struct cmd_call *call)
     inner.spec = unwrap(call->args, call->arg_count, &attempt);
     if (inner.spec == NULL) {
         reply_error(call->reply, "ERR malformed request from another node");
+        return;
+    }
+    if ((attempt.flags & ATTEMPT_BUNDLED) && !call->is_in_batch) {
+        reply_error(call->reply, ATTEMPT_UNBUNDLED);
         return;
     }
     inner.args += ATTEMPT_PREFIX_ARGS;

@@ -80,6 +80,8 @@ may_use(struct cmd_call *call, struct refusal *refusal)
     if ((attempt->takes != 0 || (attempt->flags & ATTEMPT_WATCHES)) &&
         attempt->looked++ >= attempt->takes &&
         (refusal->is_ready || is_type_error(call, &request))) {
+        if (!attempt->notice.is_ready && (attempt->flags & ATTEMPT_WATCHES))
+            attempt->notice.ready_key = (uint8_t)attempt->looked;
         attempt->notice.is_ready = true;
         return false;
     }

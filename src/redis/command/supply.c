@@ -75,3 +75,12 @@ supply_count(struct store *store, const struct object *object,
     collection_view_close(&view);
     return count;
 }
+
+bool
+supply_has_group(struct store *store, const struct store_key *key,
+                 struct bytes group, int64_t wall_ms)
+{
+    return supply_count(store, supply_find(store, key, wall_ms),
+                        &(struct wait_condition){WAIT_GROUP, group},
+                        1) != SUPPLY_UNKNOWN;
+}

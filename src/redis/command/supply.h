@@ -19,6 +19,9 @@ const struct object *supply_find(struct store *store,
  * least up to `limit`. NULL and a key of another type have none. */
 uint64_t supply_count(struct store *store, const struct object *object,
                       const struct wait_condition *condition, uint64_t limit);
+/* Return true if the key is a readable stream with that consumer group. */
+bool supply_has_group(struct store *store, const struct store_key *key,
+                      struct bytes group, int64_t wall_ms);
 enum value_type supply_type(enum wait_kind kind);
 
 #endif

@@ -3,6 +3,15 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 
+enum {
+    FORM_WRITE = 0,
+    FORM_EFFECTS = 1 << 14,
+    FORM_READ = 2 << 14,
+    FORM_WATCH = 3 << 14,
+    FORM_MASK = 3 << 14,
+    EFFECT_BITS = 3,
+};
+
 /* ---- Notes ---- */
 
 void
@@ -30,6 +39,22 @@ ledger_key_write(struct buf *out, uint32_t slot, uint64_t hash)
     wire_put_u64(out, hash);
 }
 
+void
+ledger_hold_write(struct buf *out, uint32_t slot, uint64_t hash,
+                  struct ledger_access access)
+{
+    uint32_t effects = access.does | access.forbids << EFFECT_BITS;
+
+    if (effects == 0) {
+        slot |= FORM_READ;
+    } else if (effects == LEDGER_ANY_EFFECT << EFFECT_BITS) {
+        slot |= FORM_WATCH;
+    } else if (effects != LEDGER_ANY_EFFECT) {
+        slot = FORM_EFFECTS | effects;
+    }
+    ledger_key_write(out, slot, hash);
+}
+
 static size_t
 key_count(const struct ledger_note *note)
 {
@@ -45,8 +70,27 @@ slot_and_access_at(const struct ledger_note *note, size_t at)
 static uint32_t
 slot_at(const struct ledger_note *note, size_t at)
 {
-    return slot_and_access_at(note, at) &
-           (ledger_is_hold(note) ? LEDGER_WATCHES - 1 : UINT16_MAX);
+    uint32_t field = slot_and_access_at(note, at);
+
+    if (!ledger_is_hold(note)) return field;
+    return (field & FORM_MASK) == FORM_EFFECTS ? 0
+                                               : field & ~(uint32_t)FORM_MASK;
+}
+
+static struct ledger_access
+access_at(const struct ledger_note *hold, size_t at)
+{
+    uint32_t field = slot_and_access_at(hold, at);
+
+    switch (field & FORM_MASK) {
+    case FORM_WRITE: return (struct ledger_access){.does = LEDGER_ANY_EFFECT};
+    case FORM_READ: return (struct ledger_access){0};
+    case FORM_WATCH:
+        return (struct ledger_access){.forbids = LEDGER_ANY_EFFECT};
+    default:
+        return (struct ledger_access){field & LEDGER_ANY_EFFECT,
+                                      field >> EFFECT_BITS & LEDGER_ANY_EFFECT};
+    }
 }
 
 static uint64_t
@@ -117,8 +161,8 @@ count_hold(struct ledger *ledger, const struct ledger_record *record,
         if (lock->record == NULL) continue;
         count = &filter[lock->by_key.hash % LEDGER_FILTER];
         add_to(&count->holds, step);
-        if (lock->writes) add_to(&count->writers, step);
-        if (lock->watches)
+        if (lock->access.does != 0) add_to(&count->writers, step);
+        if (lock->access.forbids & LEDGER_CHANGES)
             add_to(&totals->locks[slot_at(&record->note, i)], step);
         keys += step;
     }
@@ -150,7 +194,7 @@ count_record(struct ledger *ledger, const struct ledger_record *record,
 static void
 add_hold(struct ledger *ledger, struct ledger_record *record, size_t at)
 {
-    uint32_t access = slot_and_access_at(&record->note, at);
+    struct ledger_access access = access_at(&record->note, at);
     uint64_t hash = hash_at(&record->note, at);
     struct hash_link *link = hash_index_first(&ledger->by_held_key, hash);
     struct ledger_lock *lock =
@@ -162,8 +206,11 @@ add_hold(struct ledger *ledger, struct ledger_record *record, size_t at)
         lock->record = record;
         hash_index_add(&ledger->by_held_key, &lock->by_key, hash);
     }
-    lock->writes |= !(access & LEDGER_READS);
-    lock->watches |= (access & LEDGER_WATCHES) != 0;
+    lock->access.does |= access.does;
+    lock->access.forbids |= access.forbids;
+    lock->notices |= access.does == 0 && access.forbids != 0
+                         ? access.forbids
+                         : LEDGER_ANY_EFFECT;
 }
 
 /* The record's locks are followed by its copy of the note. */
@@ -315,7 +362,7 @@ ledger_previous(const struct ledger *ledger, const struct ledger_record *record)
                : NULL;
 }
 
-const struct ledger_lock *
+struct ledger_lock *
 ledger_next_hold(const struct ledger *ledger, uint64_t key_hash,
                  const struct ledger_lock *lock)
 {

@@ -9,7 +9,12 @@
  *     bytes commands
  *
  *     sets   each: u64 id
- *     keys   each: u16 slot, plus enum ledger_access in a hold | u64 hash
+ *     keys   each: u16 slot | u64 hash
+ *
+ * In a hold, the top two bits of that u16 give the key's access:
+ *
+ *     00  does anything      11  does nothing, and forbids anything
+ *     10  only reads         01  has `does | forbids << 3` in place of the slot
  *
  * README and coord/windows/README describe the protocols. The caller provides
  * the lock.
@@ -34,9 +39,16 @@ enum ledger_kind {
     LEDGER_ORDER, /* a window is ordered; `sets` may still have its pieces */
 };
 
-enum ledger_access {
-    LEDGER_READS = 1 << 15, /* it does not write the key */
-    LEDGER_WATCHES = 1 << 14,
+enum ledger_effect {
+    LEDGER_CHANGES = 1, /* every write has this one */
+    LEDGER_CREATES = 2,
+    LEDGER_REMOVES = 4, /* the key, or a consumer group of it */
+    LEDGER_ANY_EFFECT = 7,
+};
+
+/* The effects that a hold may have on a key, and those that others must not. */
+struct ledger_access {
+    uint8_t does, forbids;
 };
 
 enum { LEDGER_SET_BYTES = 8, LEDGER_KEY_BYTES = 10 };
@@ -55,7 +67,10 @@ struct ledger_note {
 struct ledger_lock {
     struct hash_link by_key;
     struct ledger_record *record; /* NULL: an earlier lock has its key */
-    bool writes, watches;         /* in a hold */
+    /* In a hold. */
+    struct ledger_access access;
+    uint8_t notices;     /* the effects that it must be ordered with */
+    bool is_overwritten; /* on this copy, a sloppy write has passed it */
 };
 
 struct ledger_record {
@@ -65,6 +80,7 @@ struct ledger_record {
     size_t bytes;
     /* Only this copy knows these. */
     uint64_t serial; /* larger in younger records */
+    uint64_t asked;  /* of a piece: the serial of the last question about it */
     int64_t since_ms;
     int64_t resolve_ms;    /* not before then; INT64_MAX: that is under way */
     int64_t unanswered_ms; /* of a flush: ASK has failed since then, or 0 */
@@ -114,6 +130,8 @@ void ledger_clear(struct ledger *ledger);
 
 void ledger_note_write(struct buf *out, const struct ledger_note *note);
 void ledger_key_write(struct buf *out, uint32_t slot, uint64_t hash);
+void ledger_hold_write(struct buf *out, uint32_t slot, uint64_t hash,
+                       struct ledger_access access);
 /* Apply a sequence of notes. Return false at the first that is malformed. */
 WARN_UNUSED bool ledger_take(struct ledger *ledger, struct bytes notes,
                              int64_t now_ms);
@@ -132,9 +150,9 @@ struct ledger_record *ledger_find(const struct ledger *ledger,
 const struct ledger_record *ledger_holder(const struct ledger *ledger,
                                           uint64_t key_hash);
 /* Iterate from NULL over the holds of a key, in no particular order. */
-const struct ledger_lock *ledger_next_hold(const struct ledger *ledger,
-                                           uint64_t key_hash,
-                                           const struct ledger_lock *lock);
+struct ledger_lock *ledger_next_hold(const struct ledger *ledger,
+                                     uint64_t key_hash,
+                                     const struct ledger_lock *lock);
 /* Iterate from NULL, oldest first or last. */
 struct ledger_record *ledger_next(const struct ledger *ledger,
                                   const struct ledger_record *record);

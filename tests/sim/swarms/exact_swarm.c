@@ -1,6 +1,7 @@
 /*
  * A divided ring with default settings must behave like one Redis, through
- * faults and changes of members. exact_history.h has the oracle.
+ * faults and changes of members. exact_history.h has the oracle. Even seeds add
+ * the blocking commands of exact_gates.h.
  *
  *     exact_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--faults 0]
  *                 [--reads 0] [--old 1]
@@ -14,7 +15,7 @@
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/state.h"
 #include "sim/rule_fault.h"
-#include "sim/swarms/exact_clients.h"
+#include "sim/swarms/exact_gates.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 
@@ -37,6 +38,7 @@ struct options {
 struct run {
     struct ordered_world world;
     struct exact_clients clients;
+    struct exact_gates gates;
     struct options options;
     uint64_t leaders; /* a hash of the layouts and primaries */
     uint64_t spilled;
@@ -309,9 +311,11 @@ static void
 run_seed(struct run *run, uint64_t number)
 {
     struct ordered_world *world = &run->world;
+    bool has_gates = number % 2 == 0 && !run->options.is_old;
 
     start(run, number);
     exact_clients_start(&run->clients, world);
+    if (has_gates) exact_gates_start(&run->gates, &run->clients);
     watch_leaders(run);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++) {
         rush(run, RUSH_MS);
@@ -321,6 +325,7 @@ run_seed(struct run *run, uint64_t number)
         if (run->options.has_faults && i > 0) fail_node(run);
     }
     exact_clients_end(&run->clients);
+    if (has_gates) exact_gates_end(&run->gates);
     if (world->failure[0] == '\0') check_ledgers(world);
     if (world->failure[0] == '\0') ordered_check_copies(world);
     sim_free(world->sim);
@@ -337,7 +342,7 @@ main(int argc, char **argv)
         .checks_reads = plain_option(argc, argv, "--reads", 1) != 0,
         .is_old = plain_option(argc, argv, "--old", 0) != 0,
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
-    unsigned long long replies = 0, errors = 0, spilled = 0;
+    unsigned long long replies = 0, errors = 0, spilled = 0, gates = 0;
     struct plain tally = {0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
@@ -361,8 +366,10 @@ main(int argc, char **argv)
         replies += run.world.replies;
         errors += run.world.errors;
         spilled += run.spilled;
+        gates += run.gates.checks;
     }
-    printf("%llu replies, of which %llu errors; %llu values went to disk\n",
-           replies, errors, spilled);
+    printf("%llu replies, of which %llu errors; %llu values went to disk; "
+           "%llu gates held\n",
+           replies, errors, spilled, gates);
     return plain_end(&tally);
 }

@@ -3,9 +3,10 @@
  * or in a ring several, if the keys are in several slots (listings.h). Those of
  * a stream command are under way together, in waves.
  *
- * From level 13, a pass takes effect at one instant. A wave goes in one window.
- * A pop takes only from the keys of its first attempt. If it sees something in
- * a later one, a transaction over all its keys takes it.
+ * From level 13, a pass takes effect at one instant. A wave is a bundle, which
+ * runs in one window or not at all. A pop takes directly only from the keys of
+ * its first attempt. For a later key it sends a bundle, which also keeps the
+ * earlier keys empty. If bundles fail, a transaction over all keys decides.
  *
  *     start --> TAKING ---- a reply or an error ----> the client is answered
  *                |  ^ ^                                    ^
@@ -28,6 +29,8 @@
 #include "cluster/replication/host/sets.h"
 #include "coord/queue/disconnect.h"
 #include "coord/queue/order_rule.h"
+#include "coord/windows/join.h"
+#include "node/services/blocked/backlog.h"
 #include "node/services/blocked/renewals.h"
 #include "node/services/blocked/state.h"
 #include "node/services/blocked/stream_replies.h"
@@ -42,7 +45,7 @@
 #include "redis/resp/quorum_error.h"
 #include "redis/resp/reply_limit.h"
 
-enum { PROBE_MS = 1000, SOON_MS = 100, WAVE_MAX = 256 };
+enum { PROBE_MS = 1000, SOON_MS = 100, WAVE_MAX = 256, BUNDLES_MAX = 4 };
 
 enum step { PARKED, PROBING, TAKING };
 enum ending { END_NONE, END_TIMEOUT, END_ERROR };
@@ -51,7 +54,11 @@ struct pass {
     enum step step;
     bool is_split; /* else one attempt has all keys */
     bool is_exact;
-    bool is_whole;            /* that attempt is a transaction */
+    bool is_whole;     /* that attempt is a transaction */
+    bool is_unbundled; /* its bundle has not run */
+    /* Of an exact pop. 0 means none, as the first key needs no bundle. */
+    uint32_t seen;            /* the first watched key that had something */
+    uint32_t target;          /* the key that the bundle under way pops */
     uint32_t untried, oldest; /* no earlier key is untried, or asked */
     uint32_t sent; /* attempts whose replies come through the router */
     bool is_watching, has_more; /* see listings.h */
@@ -75,6 +82,8 @@ struct blocked {
     bool is_too_large;   /* likewise */
     int64_t deadline_ms; /* 0: the command has not asked to block */
     enum ending ending;
+    uint32_t likely;        /* the key that a pop expects to take from */
+    uint8_t failed_bundles; /* since it was last parked */
     bool is_due, is_woken;
     bool is_key_by_key, is_uncounted;
     struct listing listings[]; /* by key */
@@ -128,6 +137,8 @@ blocked_new(struct cmd_call *call, uint64_t serial)
         return NULL;
     }
     for (uint32_t i = 0; i < call->key_count; i++) {
+        if (call->keys[i].hash == session_of_call(call)->backlog_hash)
+            blocked->likely = i;
         blocked->listings[i].slot = (uint16_t)call->keys[i].slot;
         blocked->listings[i].starts_attempt = blocked->command.has_ids &&
                                               call->env->router != NULL &&
@@ -312,15 +323,14 @@ only_fixes_ids(const struct saved_call *command)
 static bool
 may_be_exact(const struct blocked *blocked)
 {
-    const struct sets *sets = ring_sets(worker_ring(blocked->worker));
+    const struct coord *coord = worker_coord(blocked->worker);
 
     for (uint32_t i = 0; i < blocked->command.key_count; i++) {
-        if (!sets_is_ordered(sets, blocked->listings[i].slot)) return false;
+        if (window_lacks_quorum(coord, blocked->listings[i].slot)) return false;
     }
     return cmd_has_level(worker_shared(blocked->worker), FEATURE_LEVEL_13) &&
            !only_fixes_ids(&blocked->command) &&
-           order_rule_is_chain(worker_coord(blocked->worker),
-                               &blocked->session->client);
+           order_rule_is_chain(coord, &blocked->session->client);
 }
 
 static void
@@ -341,21 +351,32 @@ begin_pass(struct blocked *blocked, enum step step)
         blocked->listings[i].state = KEY_UNTRIED;
 }
 
+/* Return true if that many keys, from the first on, cannot share an attempt. */
 static bool
-needs_several_attempts(const struct blocked *blocked)
+needs_several_attempts(const struct blocked *blocked, uint32_t count)
 {
-    const struct sets *sets = ring_sets(worker_ring(blocked->worker));
-    uint64_t set = sets_id(sets, blocked->listings[0].slot);
+    return blocked->is_key_by_key ||
+           !listings_share_attempt(blocked->listings, count,
+                                   ring_sets(worker_ring(blocked->worker)));
+}
 
-    if (blocked->is_key_by_key || set == 0 ||
-        blocked->command.key_count > LISTINGS_GROUP_MAX)
-        return true;
-    for (uint32_t i = 1; i < blocked->command.key_count; i++) {
-        if (blocked->listings[i].starts_attempt ||
-            sets_id(sets, blocked->listings[i].slot) != set)
-            return true;
-    }
-    return false;
+static bool
+may_bundle(const struct blocked *blocked)
+{
+    return blocked->pass.is_exact && blocked->pass.step == TAKING &&
+           window_is_available(worker_coord(blocked->worker));
+}
+
+/* Make a pass that has just begun pop this key first, if that needs a bundle.
+ */
+static bool
+aim_at(struct blocked *blocked, uint32_t key)
+{
+    if (key == 0 || key >= WAVE_MAX || blocked->command.has_ids ||
+        !may_bundle(blocked) || !needs_several_attempts(blocked, key + 1))
+        return false;
+    blocked->pass.target = key;
+    return true;
 }
 
 static void
@@ -365,11 +386,12 @@ begin_first_pass(struct blocked *blocked)
     begin_pass(blocked, is_spanning_move(blocked) ? PROBING : TAKING);
     if (blocked->pass.is_split && blocked->command.has_ids &&
         (blocked->command.spec->flags & CMD_WRITE) &&
-        needs_several_attempts(blocked)) {
+        needs_several_attempts(blocked, blocked->command.key_count)) {
         /* Check every group before anything is delivered. */
         blocked->pass.step = PROBING;
         blocked->pass.is_ready = true;
     }
+    (void)aim_at(blocked, blocked->likely);
 }
 
 static bool
@@ -396,6 +418,8 @@ park(struct blocked *blocked, int64_t delay_ms)
     if (!is_retry(blocked)) metric_add(&env->metrics.clients_blocked, 1);
     blocked->session->client.flags |= CLIENT_BLOCKED;
     blocked->pass.step = PARKED;
+    blocked->failed_bundles = 0;
+    blocked->likely = 0;
     /* Timeouts are often whole seconds. A probe just before one is wasted. */
     if (delay_ms == PROBE_MS &&
         blocked->deadline_ms - env->now_ms <= PROBE_MS + SOON_MS)
@@ -421,6 +445,16 @@ begin_whole_pass(struct blocked *blocked)
                                   .rest_ms = PROBE_MS};
 }
 
+/* A WAKE that has come meanwhile still counts. */
+static void
+restart_pass(struct blocked *blocked)
+{
+    bool is_woken = blocked->is_woken;
+
+    begin_pass(blocked, TAKING);
+    blocked->is_woken = is_woken;
+}
+
 /* An element may have moved to a key that the pass had seen. That wakes the
  * client, but a short timeout can come first. */
 static bool
@@ -431,7 +465,7 @@ must_confirm_empty(const struct blocked *blocked)
            !blocked->pass.has_failed &&
            blocked->deadline_ms - worker_env(blocked->worker)->now_ms <
                PROBE_MS / 2 &&
-           needs_several_attempts(blocked);
+           needs_several_attempts(blocked, blocked->command.key_count);
 }
 
 /* Return true if another pass has begun. */
@@ -480,6 +514,13 @@ take_notice(struct blocked *blocked, const struct listing_group *group,
                 : now_ms + notice->timeout_ms + 1;
     }
     blocked->pass.has_more = notice->is_ready && blocked->pass.is_watching;
+    if (notice->ready_key != 0 && notice->ready_key <= group->count) {
+        uint32_t key = group->keys[notice->ready_key - 1];
+
+        if (blocked->pass.seen == 0 || key < blocked->pass.seen)
+            blocked->pass.seen = key;
+        blocked->pass.has_more = false;
+    }
     blocked->pass.is_ready |= notice->is_ready && !blocked->pass.is_watching;
     if (notice->retry_ms != 0 && notice->retry_ms < blocked->pass.rest_ms)
         blocked->pass.rest_ms = notice->retry_ms;
@@ -555,6 +596,8 @@ absorb(struct blocked *blocked, const struct listing_group *group,
     } else if (ascii_starts_with(text, "-" ATTEMPT_REGROUP)) {
         blocked->pass.must_regroup = true;
         next = KEY_UNTRIED;
+    } else if (ascii_starts_with(text, "-" ATTEMPT_UNBUNDLED)) {
+        blocked->pass.is_unbundled = true;
     } else if (text.data[0] == '-') {
         fits = take_error(blocked, text);
     } else if (group->count > 0 && blocked->command.has_ids) {
@@ -562,6 +605,9 @@ absorb(struct blocked *blocked, const struct listing_group *group,
                                   text) &&
                blocked->gathered.text.used <= reply->most;
     } else {
+        if (blocked->pass.target != 0 && !is_retry(blocked))
+            backlog_note(blocked->worker, blocked->session, &blocked->command,
+                         blocked->pass.target);
         return false;
     }
     listings_settle(blocked->listings, group, next,
@@ -578,6 +624,7 @@ only_watches(const struct blocked *blocked)
 {
     const struct pass *pass = &blocked->pass;
 
+    if (pass->target != 0) return pass->untried < pass->target;
     return pass->is_exact && pass->step == TAKING && pass->untried > 0 &&
            !blocked->command.has_ids;
 }
@@ -588,19 +635,36 @@ choose_keys(struct blocked *blocked, struct listing_group *group)
 {
     struct pass *pass = &blocked->pass;
     uint32_t most = blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX;
+    uint32_t end = blocked->command.key_count;
     uint8_t takes;
 
     group->count = 0;
     if (!pass->is_split) return 0;
-    takes = listings_choose(
-        blocked->listings, pass->untried,
-        (uint32_t)min_u64(pass->untried + most, blocked->command.key_count),
-        ring_sets(worker_ring(blocked->worker)),
-        pass->step == TAKING && !blocked->command.has_ids);
+    if (pass->target != 0) end = pass->target + (pass->untried == pass->target);
+    takes = listings_choose(blocked->listings, pass->untried,
+                            (uint32_t)min_u64(pass->untried + most, end),
+                            ring_sets(worker_ring(blocked->worker)),
+                            pass->step == TAKING && !blocked->command.has_ids);
     listings_group(blocked->listings, pass->untried, group);
     pass->is_watching = takes > 0 || only_watches(blocked);
     pass->has_more = false;
     return only_watches(blocked) ? 0 : takes;
+}
+
+/* Of the attempt whose keys have just been chosen. */
+static uint8_t
+flags_of(const struct blocked *blocked, const struct listing_group *group)
+{
+    const struct pass *pass = &blocked->pass;
+    bool is_bundled =
+        pass->target != 0 || (blocked->command.has_ids && may_bundle(blocked) &&
+                              group->count < blocked->command.key_count);
+
+    return (is_retry(blocked) ? ATTEMPT_RETRY : 0) |
+           (pass->step == PROBING ? ATTEMPT_PROBE : 0) |
+           (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0) |
+           (pass->is_exact && pass->is_watching ? ATTEMPT_WATCHES : 0) |
+           (is_bundled ? ATTEMPT_BUNDLED : 0);
 }
 
 enum sending { ANSWERED, SENT, FETCHING };
@@ -613,14 +677,12 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
     struct cmd_env *env = worker_env(blocked->worker);
     struct client *client = &blocked->session->client;
     uint32_t was_silent = client->flags & silent;
+    uint8_t takes = choose_keys(blocked, group);
     struct attempt attempt = {
-        .flags = (uint8_t)((is_retry(blocked) ? ATTEMPT_RETRY : 0) |
-                           (blocked->pass.step == PROBING ? ATTEMPT_PROBE : 0) |
-                           (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0) |
-                           (only_watches(blocked) ? ATTEMPT_WATCHES : 0)),
+        .flags = flags_of(blocked, group),
         .id = id_of(blocked->worker, blocked->serial),
         .ticket = blocked->listings[blocked->pass.untried].ticket,
-        .takes = choose_keys(blocked, group),
+        .takes = takes,
     };
     struct saved_call *command = &blocked->command;
     uint32_t arg_count = saved_call_select(command, group->keys, group->count);
@@ -646,9 +708,7 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
         if (result == CMD_FETCHING) return FETCHING;
     }
     client->flags &= ~silent; /* or the router would drop the reply */
-    client->is_bundling = blocked->pass.is_exact && command->has_ids &&
-                          blocked->pass.step == TAKING &&
-                          group->count < command->key_count;
+    client->is_bundling = (attempt.flags & ATTEMPT_BUNDLED) != 0;
     env->coordinator->run(env->coordinator->self, &call, false);
     client->is_bundling = false;
     client->flags |= was_silent;
@@ -664,6 +724,17 @@ has_untried(struct blocked *blocked)
     pass->untried =
         listings_find(blocked->listings, pass->untried, count, KEY_UNTRIED);
     return pass->is_split && pass->untried < count;
+}
+
+static bool
+wave_has_more(struct blocked *blocked)
+{
+    const struct pass *pass = &blocked->pass;
+
+    if (pass->target != 0)
+        return has_untried(blocked) && pass->untried <= pass->target;
+    return blocked->command.has_ids && pass->sent < WAVE_MAX &&
+           !pass->must_regroup && has_untried(blocked);
 }
 
 /* The three steps of a wave return false if the client must wait, or has been
@@ -691,8 +762,7 @@ send_wave(struct blocked *blocked, struct reply *reply)
             finish(blocked, reply, start);
             return false;
         }
-    } while (blocked->command.has_ids && pass->sent < WAVE_MAX &&
-             !pass->must_regroup && has_untried(blocked));
+    } while (wave_has_more(blocked));
     return true;
 }
 
@@ -738,12 +808,39 @@ regroup(struct blocked *blocked)
     }
 }
 
+/* Return true if an exact pass must take in another way, and has begun that. */
+static bool
+change_way(struct blocked *blocked)
+{
+    uint32_t seen = blocked->pass.seen;
+
+    if (is_over(blocked) || blocked->gathered.count > 0) return false;
+    if (blocked->pass.is_unbundled) {
+        /* A pop then looks again. A stream would find the same obstacle. */
+        if (!blocked->command.has_ids &&
+            ++blocked->failed_bundles < BUNDLES_MAX) {
+            restart_pass(blocked);
+            return true;
+        }
+    } else if (seen == 0 ||
+               (has_untried(blocked) && blocked->pass.untried < seen)) {
+        return false;
+    } else {
+        restart_pass(blocked);
+        if (aim_at(blocked, seen)) return true;
+    }
+    begin_whole_pass(blocked);
+    return true;
+}
+
 static bool
 end_wave(struct blocked *blocked, struct reply *reply)
 {
     bool is_write = (blocked->command.spec->flags & CMD_WRITE) != 0;
     size_t start = reply->out.used;
 
+    if (blocked->pass.target != 0) blocked->session->backlog_hash = 0;
+    blocked->pass.target = 0;
     /* Entries that were delivered from other streams must reach the client. */
     if (is_write && blocked->gathered.count > 0) blocked->verdict.used = 0;
     if (blocked->is_too_large) {
@@ -753,12 +850,9 @@ end_wave(struct blocked *blocked, struct reply *reply)
     } else if (blocked->pass.must_regroup && !is_over(blocked)) {
         regroup(blocked);
         return !blocked->pass.is_split || has_untried(blocked);
-    } else if (blocked->pass.is_exact && blocked->pass.has_more &&
-               !is_over(blocked)) {
-        begin_whole_pass(blocked);
-        return true;
     } else {
-        return (!is_over(blocked) && has_untried(blocked)) ||
+        return change_way(blocked) ||
+               (!is_over(blocked) && has_untried(blocked)) ||
                end_pass(blocked, reply);
     }
     finish(blocked, reply, start);
@@ -920,6 +1014,7 @@ blocked_continue(struct worker *worker, struct session *session)
         }
         begin_pass(blocked,
                    blocked->is_woken && !is_paused(blocked) ? TAKING : PROBING);
+        (void)aim_at(blocked, blocked->likely);
         set_timer(blocked, INT64_MAX);
     }
     run_pass(blocked, worker_reply(worker));
@@ -958,11 +1053,12 @@ note_listed(struct blocked *blocked, const struct wakeup *wake)
     uint32_t i;
 
     for (i = 0; i < command->key_count; i++) {
-        if (!blocked->listings[i].is_listed &&
-            bytes_equal(command->args[command->first_key + i], wake->key)) {
-            blocked->listings[i].node = wake->from.node;
-            blocked->listings[i].is_listed = true;
-        }
+        if (!bytes_equal(command->args[command->first_key + i], wake->key))
+            continue;
+        if (!blocked->is_woken || i < blocked->likely) blocked->likely = i;
+        if (blocked->listings[i].is_listed) continue;
+        blocked->listings[i].node = wake->from.node;
+        blocked->listings[i].is_listed = true;
     }
 }
 

@@ -1,5 +1,20 @@
 #include "node/services/blocked/listings.h"
 
+bool
+listings_share_attempt(const struct listing *listings, uint32_t count,
+                       const struct sets *sets)
+{
+    uint64_t set = sets_id(sets, listings[0].slot);
+
+    if (set == 0 || count > LISTINGS_GROUP_MAX) return false;
+    for (uint32_t i = 1; i < count; i++) {
+        if (listings[i].starts_attempt ||
+            sets_id(sets, listings[i].slot) != set)
+            return false;
+    }
+    return true;
+}
+
 uint8_t
 listings_choose(struct listing *listings, uint32_t first, uint32_t end,
                 const struct sets *sets, bool has_priority)

@@ -33,6 +33,9 @@ struct listing_group {
     uint8_t count;
 };
 
+/* Return true if the first `count` keys fit in one attempt. */
+bool listings_share_attempt(const struct listing *listings, uint32_t count,
+                            const struct sets *sets);
 /* Choose the keys of an attempt among those from `first` to before `end`, at
  * most LISTINGS_GROUP_MAX. Return its `takes` (command/attempt.h). */
 uint8_t listings_choose(struct listing *listings, uint32_t first, uint32_t end,

@@ -97,3 +97,17 @@ coalesce_frames(const struct store *store, struct buf *frames, size_t from)
     }
     buf_deinit(&versions);
 }
+
+bool
+coalesce_replaces(const struct log_frame *frame, struct bytes frames)
+{
+    struct journal_reader reader = {frames};
+    struct journal_image old, new;
+    struct log_frame first;
+
+    return frame->kind == JOURNAL_OBJECT && journal_next(&reader, &first) &&
+           first.kind == JOURNAL_OBJECT && first.slot == frame->slot &&
+           journal_image(first.payload, &old) &&
+           journal_image(frame->payload, &new) &&
+           old.db == new.db &&bytes_equal(old.key, new.key);
+}

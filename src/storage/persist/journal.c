@@ -35,6 +35,8 @@ struct group {
     bool is_marked;   /* it may be discarded, so nothing is appended early */
     size_t last_mark; /* frames before it must stay where they are */
     size_t coalesced; /* its size after the last coalesce_frames() */
+    size_t last_at;   /* of the frame that was added last */
+    uint16_t last_slot;
 };
 
 struct journal {
@@ -163,18 +165,31 @@ append_group(struct store *store, struct group *group)
     group->frames.used = group->coalesced = 0;
 }
 
+/* A pipeline often writes one hot key many times in a row. */
+static bool
+replaces_last(const struct group *group, const struct log_frame *frame)
+{
+    return frame->slot == group->last_slot &&
+           group->last_at >= group->last_mark &&
+           group->last_at < group->frames.used &&
+           coalesce_replaces(frame, buf_rest(&group->frames, group->last_at));
+}
+
 static void
 group_add(struct store *store, struct group *group,
           const struct log_frame *frame)
 {
     struct buf *frames = &group->frames;
 
+    if (replaces_last(group, frame)) frames->used = group->last_at;
     if (UNLIKELY(frames->used > COALESCE_FROM + 2 * group->coalesced)) {
         coalesce_frames(store, frames, group->last_mark);
         group->coalesced = frames->used;
     }
     if (frames->used + frame->payload.size > GROUP_MOST && !group->is_marked)
         append_group(store, group);
+    group->last_at = frames->used;
+    group->last_slot = frame->slot;
     wire_put_u16(frames, frame->slot);
     wire_put_u8(frames, frame->kind);
     wire_put_u8(frames, frame->flags);

@@ -147,3 +147,44 @@ CASE(journal, a_slot_of_many_tables_is_read_back_as_it_was)
 {
     live(RING | ONE_TAG);
 }
+
+static void
+put_string(struct world *world, const struct store_key *key, const char *text)
+{
+    cr_assert(store_put_plain(world->store, key, bytes_of(text, strlen(text)),
+                              WALL) == ERR_OK);
+}
+
+CASE(journal, a_group_has_only_the_last_of_adjacent_versions)
+{
+    struct store_key key, other_name, other_db;
+    struct world world;
+    uint16_t slot;
+    size_t one, mark;
+
+    world_begin(&world, RING | NO_TROUBLE);
+    key = make_key(world.store, 0, "{t}a");
+    other_name = make_key(world.store, 0, "{t}b");
+    other_db = make_key(world.store, 1, "{t}b");
+    slot = (uint16_t)key.slot;
+    journal_group_begin(world.store, &slot, 1);
+    put_string(&world, &key, "1");
+    one = journal_group_bytes(world.store, slot);
+    put_string(&world, &key, "a longer value");
+    put_string(&world, &key, "2");
+    cr_expect(journal_group_bytes(world.store, slot) == one);
+    put_string(&world, &other_name, "3");
+    put_string(&world, &other_db, "4");
+    cr_expect(journal_group_bytes(world.store, slot) == 3 * one);
+    /* An undone script returns to its mark, so the frame before must stay. */
+    mark = journal_group_mark(world.store, slot);
+    put_string(&world, &other_db, "5");
+    cr_expect(journal_group_bytes(world.store, slot) == 4 * one);
+    journal_group_discard(world.store, slot, mark);
+    put_string(&world, &other_db, "6");
+    put_string(&world, &other_db, "7");
+    cr_expect(journal_group_bytes(world.store, slot) == 4 * one);
+    journal_group_end(world.store, &slot, 1);
+    world_read_back(&world);
+    world_end(&world);
+}

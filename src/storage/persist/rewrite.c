@@ -73,6 +73,13 @@ write_one(void *context, struct object *object)
     writer->bytes += codec_logged_bytes(object);
 }
 
+static void
+prefetch_one(void *, struct object *object)
+{
+    PREFETCH(object);
+    PREFETCH((char *)object + 64);
+}
+
 /* A few entries of a table, by their tags; returns where the next begin. */
 static uint64_t
 write_some(struct writer *writer, uint64_t from)
@@ -84,6 +91,7 @@ write_some(struct writer *writer, uint64_t from)
     uint32_t next = tag + TAGS / (table->used / ENTRIES_AT_ONCE + 1);
 
     if (next > TAGS) next = TAGS;
+    table_visit_tags(table, tag, next, prefetch_one, NULL);
     table_visit_tags(table, tag, next, write_one, writer);
     return ((from >> (16 - depth)) + next - tag) << (16 - depth);
 }

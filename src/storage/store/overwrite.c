@@ -102,9 +102,14 @@ overwrite_drop_floor(struct store *store, uint32_t slot, uint32_t db)
 static void
 admit(struct store *store, const struct store_key *key, struct stamp newest)
 {
+    struct stamp *clock = &store->slots[key->slot].clock;
+
     if (UNLIKELY(store->is_moving)) watch_note_copy(store, key, newest);
-    store_learn(store, key->slot, newest);
-    if (newest.bits <= store_floor(store, key->slot, key->db).bits)
+    /* No floor is above the clock, and reading one would miss the cache. */
+    ASSERT_SLOW(store_floor(store, key->slot, key->db).bits <= clock->bits);
+    if (newest.bits > clock->bits)
+        *clock = newest;
+    else if (newest.bits <= store_floor(store, key->slot, key->db).bits)
         overwrite_drop_floor(store, key->slot, key->db);
 }
 

@@ -7,6 +7,9 @@
 struct shared_block {
     _Atomic size_t holders;
     struct buf buf;
+    void (*give_back)(void *owner, const void *item); /* NULL: it owns `buf` */
+    void *owner;
+    const void *item;
 };
 
 struct slice
@@ -14,10 +17,23 @@ slice_adopt(struct buf *buf)
 {
     struct shared_block *block = mem_must(sizeof(*block));
 
-    atomic_init(&block->holders, 1);
-    block->buf = *buf;
+    *block = (struct shared_block){.holders = 1, .buf = *buf};
     *buf = (struct buf){0};
     return (struct slice){buf_bytes(&block->buf), block};
+}
+
+struct slice
+slice_borrow(struct bytes bytes,
+             void (*give_back)(void *owner, const void *item), void *owner,
+             const void *item)
+{
+    struct slice slice = slice_adopt(
+        &(struct buf){(char *)(uintptr_t)bytes.data, bytes.size, bytes.size});
+
+    slice.block->give_back = give_back;
+    slice.block->owner = owner;
+    slice.block->item = item;
+    return slice;
 }
 
 static bool
@@ -58,7 +74,10 @@ void
 slice_release(struct shared_block *block)
 {
     if (block == NULL || atomic_fetch_sub(&block->holders, 1) > 1) return;
-    buf_deinit(&block->buf);
+    if (block->give_back != NULL)
+        block->give_back(block->owner, block->item);
+    else
+        buf_deinit(&block->buf);
     mem_free(block);
 }
 
@@ -68,7 +87,7 @@ slice_reclaim(struct slice slice)
     struct shared_block *block = slice.block;
     struct buf buf = {0};
 
-    if (atomic_load(&block->holders) == 1 &&
+    if (atomic_load(&block->holders) == 1 && block->give_back == NULL &&
         slice.bytes.data == block->buf.data) {
         buf = block->buf;
         buf.used = slice.bytes.size;

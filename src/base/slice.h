@@ -25,6 +25,11 @@ struct slice slice_adopt(struct buf *buf);
 /* The same for a block that may be kept for long. This frees the buffer's spare
  * capacity, so the bytes may move. */
 struct slice slice_adopt_trimmed(struct buf *buf);
+/* Make a block of memory that has another owner. Its last holder calls
+ * give_back(owner, item), in any thread. */
+struct slice slice_borrow(struct bytes bytes,
+                          void (*give_back)(void *owner, const void *item),
+                          void *owner, const void *item);
 /* Return `bytes` with `block` if they are a large part of it, and otherwise
  * without a block. So a few bytes never keep many alive. `block` may be NULL.
  */

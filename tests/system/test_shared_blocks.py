@@ -78,6 +78,33 @@ def test_slow_readers_of_a_ring_share_a_value(start_ring):
     wait_for(lambda: used_memory(node) < empty + len(value))
 
 
+@pytest.mark.ci
+@pytest.mark.sanitize
+def test_a_follower_passes_on_values_that_it_has_replaced(start_ring):
+    """Its backlog refers to its objects while a node lacks them."""
+    primary, follower, late = sorted(
+        start_ring(3, "--io-threads", 1, "--sloppy-quorum", 1),
+        key=lambda node: -node.info()["replica_sets_led"])
+    values = {f"key{at}": NOISE[at:at + 100_000] for at in range(30)}
+    client = primary.client(decode_responses=False)
+    late.pause()
+    for key, value in values.items():
+        assert wait_for(lambda: client.set(key, value))
+    assert client.expire("key0", 1000) and client.delete("key1")
+    values["key1"] = None
+    values["key2"] = values["key3"]
+    assert client.set("key2", values["key2"])
+    values["key4"] = b"!" + values["key4"][1:]
+    assert client.setrange("key4", 0, "!")
+    primary.kill()
+    late.resume()
+    client = follower.client()
+    wait_for(lambda: client.set("last", 1) and client.wait(1, 100))
+    follower.kill()
+    client = late.client(decode_responses=False)
+    assert wait_for(lambda: client.mget(values)) == list(values.values())
+
+
 @pytest.mark.full
 def test_compressed_and_plain_values_share_a_reply(start_ring):
     """The values exceed maxmemory unless most are compressed."""

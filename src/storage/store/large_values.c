@@ -78,19 +78,50 @@ large_values_peek(struct store *store, const struct store_key *key,
     return size;
 }
 
+static const struct object *
+find_pinnable(struct store *store, const struct store_key *key)
+{
+    struct place place = lookup_key(store, key).place;
+    const struct object *object =
+        place.bucket != NULL ? place_object(place) : NULL;
+
+    return object != NULL && object_is_plain_string(object) &&
+                   !codec_is_used(object) &&
+                   object_value(object).size >= LARGE_VALUE_BYTES
+               ? object
+               : NULL;
+}
+
 bool
 large_values_may_pin(struct store *store, const struct store_key *key)
 {
-    const struct object *object;
-    struct place place;
     bool may_pin;
 
     if (!store_try_lock_lazily(store, key->slot)) return false;
-    place = lookup_key(store, key).place;
-    object = place.bucket != NULL ? place_object(place) : NULL;
-    may_pin = object != NULL && object_is_plain_string(object) &&
-              !codec_is_used(object) &&
-              object_value(object).size >= LARGE_VALUE_BYTES;
+    may_pin = find_pinnable(store, key) != NULL;
     store_unlock(store, key->slot);
     return may_pin;
+}
+
+static void
+give_back(void *store, const void *object)
+{
+    large_values_unpin(store, object);
+}
+
+struct slice
+large_values_share(struct store *store, const struct store_key *key,
+                   struct stamp stamp)
+{
+    const struct object *object;
+    struct slice value = {0};
+
+    if (!store_try_lock_lazily(store, key->slot)) return value;
+    object = find_pinnable(store, key);
+    if (object != NULL && object->stamp.bits == stamp.bits) {
+        large_values_pin(store, object);
+        value = slice_borrow(object_value(object), give_back, store, object);
+    }
+    store_unlock(store, key->slot);
+    return value;
 }

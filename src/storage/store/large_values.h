@@ -4,6 +4,7 @@
 #ifndef STORAGE_STORE_LARGE_VALUES_H
 #define STORAGE_STORE_LARGE_VALUES_H
 
+#include "base/slice.h"
 #include "storage/store/store.h"
 
 enum { LARGE_VALUE_BYTES = 16 * 1024 };
@@ -13,6 +14,11 @@ enum { LARGE_VALUE_BYTES = 16 * 1024 };
  * LARGE_VALUE_BYTES, and its slot is locked. Unpinning needs no lock. */
 void large_values_pin(struct store *store, const struct object *object);
 void large_values_unpin(struct store *store, const struct object *object);
+/* Return the key's string, pinned until the slice is released, if `stamp` is
+ * its version. Otherwise, or if its slot is locked, the slice has no block. */
+struct slice large_values_share(struct store *store,
+                                const struct store_key *key,
+                                struct stamp stamp);
 
 struct large_offer {
     struct object *object; /* pinned; the caller unpins it */

@@ -105,3 +105,31 @@ CASE(byte_queue, a_large_item_holds_its_block_until_it_is_popped)
     byte_queue_clear(&queue);
     cr_assert(eq(u64, mem_live_bytes(), before));
 }
+
+static void
+count_return(void *count, const void *)
+{
+    ++*(int *)count;
+}
+
+CASE(byte_queue, a_borrowed_tail_is_given_back_when_its_item_is_popped)
+{
+    enum { LEAD = 5000 };
+    static const char message[LEAD + SLICE_MIN_BYTES], value[SLICE_MIN_BYTES];
+    struct byte_queue queue = {0};
+    struct bytes head;
+    int returns = 0;
+    struct slice tail = slice_borrow(bytes_of(value, sizeof(value)),
+                                     count_return, &returns, NULL);
+
+    cr_assert(!byte_queue_try_share(&queue, 1,
+                                    bytes_of(message, sizeof(message)), tail));
+    cr_assert(byte_queue_try_share(&queue, 1,
+                                   bytes_of(message, 9 + sizeof(value)), tail));
+    slice_release(tail.block);
+    cr_assert(byte_queue_split(byte_queue_at(&queue, 0), &head).bytes.data ==
+              value);
+    cr_assert(head.size == 9 && returns == 0);
+    byte_queue_clear(&queue);
+    cr_assert(returns == 1);
+}

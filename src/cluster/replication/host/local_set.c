@@ -80,14 +80,16 @@ on_apply(void *context, struct bytes changes)
     uint64_t expired = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
     uint64_t evicted = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
     int error = ERR_SYNTAX;
+    struct bytes items;
 
     if (flags & LOCAL_SET_REPORT) local->reported_tick = wire_u32(&reader);
     if (local->is_handed_over || local->is_damaged) return;
     durable_begin(local->sets);
     local->has_changed = true;
     if (horizon.bits != 0) raise_horizon(local, horizon);
+    items = wire_rest(&reader);
     if (!reader.is_bad)
-        error = oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms);
+        error = oneway_apply(local->oneway, items, time.wall_ms);
     if (error == ERR_LIMIT) {
         rset_defer(local->log);
         local->sets->has_deferred = true;
@@ -100,6 +102,9 @@ on_apply(void *context, struct bytes changes)
     if (error != ERR_OK) {
         local->is_damaged = true;
         local->sets->status.diverged++;
+    } else if (UNLIKELY(items.size >= SLICE_MIN_BYTES)) {
+        rset_share_tail(local->log,
+                        changes_share_value(items, local->sets->config.store));
     }
 }
 

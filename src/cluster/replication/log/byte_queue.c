@@ -174,6 +174,21 @@ byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
     return item != NULL;
 }
 
+bool
+byte_queue_try_share(struct byte_queue *queue, uint64_t tag, struct bytes whole,
+                     struct slice tail)
+{
+    struct bytes head = {whole.data, whole.size - tail.bytes.size};
+
+    ASSERT(tail.bytes.size <= whole.size);
+    ASSERT_SLOW(bytes_equal(bytes_of(head.data + head.size, tail.bytes.size),
+                            tail.bytes));
+    if (head.size > HEAD_MAX || whole.size < SLICE_MIN_BYTES) return false;
+    add_split(queue, tag, head,
+              (struct slice){tail.bytes, slice_retain(tail.block)});
+    return true;
+}
+
 static struct slice
 tail_of(const struct byte_queue_item *item)
 {

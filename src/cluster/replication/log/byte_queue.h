@@ -30,6 +30,10 @@ void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
 WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
                                      struct bytes first, struct bytes second,
                                      struct shared_block *block);
+/* The new item holds `whole`, and refers to `tail` for its last bytes, which
+ * are equal. Return false if that saves too little. */
+WARN_UNUSED bool byte_queue_try_share(struct byte_queue *queue, uint64_t tag,
+                                      struct bytes whole, struct slice tail);
 void byte_queue_pop(struct byte_queue *queue);
 /* This also frees the memory that an empty queue keeps. */
 void byte_queue_clear(struct byte_queue *queue);

@@ -75,6 +75,20 @@ set_copy_read_records(struct rset *set, struct bytes records)
     return true;
 }
 
+/* A follower's header and changes are adjacent in their message. */
+static bool
+push(struct rset *set, const struct set_entry *entry, struct bytes header)
+{
+    struct bytes whole = {header.data, header.size + entry->changes.size};
+
+    if (UNLIKELY(set->tail.block != NULL) &&
+        byte_queue_try_share(&set->backlog, entry->position.tenure, whole,
+                             set->tail))
+        return true;
+    return byte_queue_try_push(&set->backlog, entry->position.tenure, header,
+                               entry->changes, set->lent);
+}
+
 static void
 add(struct rset *set, const struct set_entry *entry, struct bytes header)
 {
@@ -82,9 +96,7 @@ add(struct rset *set, const struct set_entry *entry, struct bytes header)
     ASSERT(!set->own->is_repairing);
     set_copy_record(set, entry);
     set->own->position = entry->position;
-    if (!byte_queue_try_push(&set->backlog, entry->position.tenure, header,
-                             entry->changes, set->lent))
-        set_copy_drop_backlog(set);
+    if (!push(set, entry, header)) set_copy_drop_backlog(set);
     if (!set->options.waits_for_sync) set->own->synced = entry->position;
     set->options.host->log(set->options.context, entry->position, header,
                            entry->changes);

@@ -24,6 +24,13 @@ rset_ask_for_repair(struct rset *set)
     set_peers_restart_streams(set);
 }
 
+void
+rset_share_tail(struct rset *set, struct slice tail)
+{
+    slice_release(set->tail.block);
+    set->tail = tail;
+}
+
 static bool
 takes_entries(const struct rset *set)
 {
@@ -51,6 +58,8 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
         bytes.size -= entry->changes.size;
         set_copy_add(set, entry, bytes);
     }
+    if (UNLIKELY(set->tail.block != NULL))
+        rset_share_tail(set, (struct slice){0});
 }
 
 static int

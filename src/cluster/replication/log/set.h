@@ -256,6 +256,9 @@ struct rset_ticket rset_append(struct rset *set,
 /* Until it is called with NULL, the backlog refers to changes that lie in this
  * block instead of copying them. For rset_append() and rset_receive(). */
 void rset_lend(struct rset *set, struct shared_block *block);
+/* For rset_host.apply: the changes end with the bytes of `tail`, to which the
+ * backlog may refer instead of copying them. It takes over the reference. */
+void rset_share_tail(struct rset *set, struct slice tail);
 /* Call right after appending an entry that omits its changes. The followers get
  * them by repair, and the entry commits then. */
 void rset_drop_backlog(struct rset *set);

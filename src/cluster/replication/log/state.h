@@ -92,6 +92,7 @@ struct rset {
     struct byte_queue backlog; /* the last entries, tagged with their tenures */
     struct position base;      /* the position before the backlog */
     struct shared_block *lent; /* see rset_lend() */
+    struct slice tail;         /* see rset_share_tail() */
     struct buf header;         /* scratch space for set_copy_append() */
     struct buf head;           /* likewise, for the start of a message */
     uint64_t round;

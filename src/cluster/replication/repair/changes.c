@@ -4,6 +4,7 @@
 #include "storage/store/collections/preload.h"
 #include "storage/store/eviction/pressure.h"
 #include "storage/store/floors.h"
+#include "storage/store/large_values.h"
 
 enum { RECORD_IN_SLOT = 0x42, HAS_HIGH_FLOORS = 1 << SLOT_STAMPS };
 
@@ -180,6 +181,20 @@ changes_first_key(struct bytes changes, const struct store *store,
     if (slot >= store_slot_count(store)) slot = plain_slot(store, name);
     *key = store_key_in(store, (uint32_t)slot, (uint32_t)db, name);
     return true;
+}
+
+struct slice
+changes_share_value(struct bytes changes, struct store *store)
+{
+    struct wire_reader reader = wire_reader(changes);
+    struct change_item item;
+    const struct record *record = &item.record;
+
+    if (!changes_read(&reader, store, &item) || !wire_is_done(&reader) ||
+        item.kind != ITEM_RECORD || record->kind != RECORD_VALUE ||
+        !record_is_plain_string(record) || record->siblings.size > 0)
+        return (struct slice){0};
+    return large_values_share(store, &item.key, record->stamp);
 }
 
 bool

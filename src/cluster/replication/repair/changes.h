@@ -21,6 +21,7 @@
 #ifndef CLUSTER_REPLICATION_REPAIR_CHANGES_H
 #define CLUSTER_REPLICATION_REPAIR_CHANGES_H
 
+#include "base/slice.h"
 #include "storage/store/overwrite.h"
 
 /* Writers. The slot must be locked. */
@@ -65,6 +66,9 @@ bool changes_read(struct wire_reader *reader, const struct store *store,
  */
 bool changes_first_key(struct bytes changes, const struct store *store,
                        struct store_key *key);
+/* If the changes are one large string, which the store has applied, return the
+ * store's copy of their last bytes. Otherwise the slice has no block. */
+struct slice changes_share_value(struct bytes changes, struct store *store);
 /* The slot must be locked. Return false as overwrite_key() does. */
 WARN_UNUSED bool changes_apply(struct store *store,
                                const struct change_item *item, int64_t wall_ms);

@@ -60,13 +60,50 @@ def test_effects_stay_within_the_limits(nodes):
 def test_a_transaction_cannot_grow_far_beyond_maxmemory(start_ring, count):
     ring = start_ring(count, *LIMITS, "--maxmemory", "40mb",
                       "--write-quorum", 1)
-    pipeline = ring[0].client().pipeline()
-    pipeline.set("{a}source", "x" * 1000000)
+    client = ring[0].client()
+    client.rpush("{a}list", "kept")
+    pipeline = client.pipeline()
+    pipeline.lpop("{a}list").set("{a}source", "x" * 1000000)
     for i in range(600):
         pipeline.copy("{a}source", f"{{a}}{i}")
-    replies = pipeline.execute(raise_on_error=False)
-    assert 20 < replies.count(True) < 100
-    assert "maxmemory" in str(replies[-1])
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        pipeline.execute(raise_on_error=False)
+    assert ring[-1].call("KEYS", "*") == ["{a}list"]
+    assert ring[-1].call("LRANGE", "{a}list", 0, -1) == ["kept"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("extra", ["PING", "INFO"])
+def test_a_refused_transaction_leaves_nothing_in_the_log(nodes, extra):
+    client = nodes[0].client()
+    client.set("{a}old", "kept")
+    pipeline = client.pipeline()
+    pipeline.setrange("{a}old", 0, "lost").execute_command(extra)
+    for i in range(600):
+        pipeline.setrange(f"{{a}}{i}", 1000000, "x")
+    with pytest.raises(redis.ResponseError, match="memory"):
+        pipeline.execute(raise_on_error=False)
+    client.set("{a}new", 1)
+    if nodes[0].info("persistence")["aof_enabled"]:
+        nodes[0].kill()
+        client = nodes[0].start().client()
+    assert sorted(wait_for(client.keys)) == ["{a}new", "{a}old"]
+    assert client.get("{a}old") == "kept"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_transaction_that_ends_compression_is_whole(start_ring, count):
+    ring = start_ring(count, "--maxmemory", "40mb")
+    client, keys = ring[0].client(), [f"key:{i}" for i in range(300)]
+    for key in keys:
+        client.set(key, "x" * 200000)
+    pipeline = client.pipeline()
+    for key in keys:
+        pipeline.append(key, "y")
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        pipeline.execute(raise_on_error=False)
+    assert {ring[-1].call("STRLEN", key) for key in keys[:3]} == {200000}
 
 
 def test_dropping_overwritten_writes_changes_no_result(common_ring):

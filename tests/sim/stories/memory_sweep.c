@@ -371,16 +371,17 @@ CASE(memory, a_refused_move_changes_and_announces_nothing)
     sim_free(sim);
 }
 
-CASE(memory, exec_writes_nothing_after_a_refusal)
+CASE(memory, a_refused_exec_is_undone)
 {
     struct world world =
         world_of((struct state){.way = IN_MULTI}, &STRING, 800);
 
     SAYS(world.sim, 0, "MSET {k}0t 1 {k}799t 1", "+OK\r\n");
     write_all(&world, "APPEND @ x;DEL @t");
-    SAYS(world.sim, 0, "STRLEN {k}0", ":8001\r\n");
+    cr_expect(world.is_refused);
+    SAYS(world.sim, 0, "STRLEN {k}0", ":8000\r\n");
     SAYS(world.sim, 0, "STRLEN {k}799", ":8000\r\n");
-    SAYS(world.sim, 0, "DEL {k}0t", ":0\r\n");
+    SAYS(world.sim, 0, "DEL {k}0t", ":1\r\n");
     SAYS(world.sim, 0, "DEL {k}799t", ":1\r\n");
     sim_free(world.sim);
 }

@@ -2,8 +2,10 @@
 
 #include "redis/command/gates.h"
 #include "redis/command/txn/nest.h"
+#include "storage/object/codec.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/eviction/pressure.h"
+#include "storage/store/lookup.h"
 
 enum { EXPANDED_SHARE = 8 }; /* of maxmemory, as the store may overshoot */
 
@@ -35,10 +37,11 @@ is_exempt(const struct cmd_call *call)
 {
     const struct nest *nest = call->nest;
 
-    return nest != NULL &&
-           (nest->is_decided ||
-            (call->is_in_script && nest->ops != NULL &&
-             nest->ops->run != NULL && nest->refused_when_full == 0));
+    if (nest == NULL) /* see whole_exec_begin() */
+        return call->is_in_exec && call->env->effects.limit == SIZE_MAX;
+    return nest->is_decided ||
+           (call->is_in_script && nest->ops != NULL && nest->ops->run != NULL &&
+            nest->refused_when_full == 0);
 }
 
 bool
@@ -57,4 +60,27 @@ expansion_admit(const struct cmd_call *call, const struct store_key *key,
         return true;
     call->env->effects.has_refused |= call->is_in_exec;
     return false;
+}
+
+/* Most transactions, and most nodes, are ruled out without a look at a key. */
+bool
+expansion_may_refuse(const struct cmd_call *call)
+{
+    struct store *store = call->store;
+    uint64_t most = nest_limits_here(call->env).maxmemory, bytes = 0;
+    uint64_t allowed = most / EXPANDED_SHARE;
+    uint64_t bound = min_u64(compression_saved_bytes(store),
+                             (uint64_t)call->key_count * CODEC_VALUE_MAX);
+
+    if (store_is_overfull(store)) return true;
+    if (most == 0 || bound <= allowed ||
+        (uint64_t)store_used_bytes(store) + bound <= most)
+        return false;
+    for (uint32_t i = 0; i < call->key_count && bytes <= allowed; i++) {
+        struct place place = lookup_key(store, &call->keys[i]).place;
+
+        if (place.bucket != NULL && codec_is_used(place_object(place)))
+            bytes += codec_plain_bytes(place_object(place));
+    }
+    return bytes > allowed;
 }

@@ -20,6 +20,7 @@
 #include "redis/command/server/admin.h"
 #include "redis/command/txn/large_copy.h"
 #include "redis/command/txn/multi_inside.h"
+#include "redis/command/txn/whole_exec.h"
 #include "storage/persist/journal.h"
 #include "storage/txn/walks.h"
 
@@ -191,6 +192,7 @@ multi_queue(struct cmd_call *call)
     multi->queue[multi->count++] =
         (struct queued){call->spec, args, call->arg_count};
     multi->flags |= call->spec->flags;
+    multi->multipliers += whole_exec_is_multiplier(call->spec);
     if (cmd_is_over_all_keys(call->spec)) multi->flags |= CMD_WHOLE;
     multi->bytes += bytes + sizeof(struct queued);
     reply_status(call->reply, "QUEUED");
@@ -337,12 +339,13 @@ watched_are_unchanged(struct cmd_call *call)
 }
 
 static void
-run_queue(struct cmd_call *call, const struct multi_state *multi)
+run_queue(struct cmd_call *call, const struct multi_state *multi, bool can_undo)
 {
-    uint32_t i;
+    uint32_t db = call->client->db, i;
+    struct whole_exec exec;
 
     call->client->running = multi;
-    effects_begin(call, false);
+    whole_exec_begin(&exec, call, can_undo);
     reply_array(call->reply, multi->count);
     for (i = 0; i < multi->count; i++) {
         const struct queued *queued = &multi->queue[i];
@@ -360,10 +363,11 @@ run_queue(struct cmd_call *call, const struct multi_state *multi)
             .is_in_exec = true,
         };
 
-        cmd_run_held(&inner);
+        whole_exec_run(&exec, &inner);
         /* HELLO within the transaction decides for what follows */
         call->reply->proto = call->client->proto;
     }
+    if (!whole_exec_end(&exec, call)) call->client->db = db;
     call->client->running = NULL;
 }
 
@@ -385,10 +389,14 @@ has_large_copy(const struct cmd_call *call, const struct multi_state *multi)
 }
 
 /* Return false after an error, or if the coordinator must run it. A script may
- * have to be undone and run again, which the coordinator provides for. */
+ * have to be undone and run again, which the coordinator provides for. So it
+ * does for an undo among commands that do more than use their keys. */
 static bool
-lock_transaction(struct cmd_call *call, const struct multi_state *multi)
+lock_transaction(struct cmd_call *call, const struct multi_state *multi,
+                 bool *can_undo)
 {
+    enum packed_kind kind;
+
     if ((multi->flags & CMD_NESTS) && call->env->coordinator != NULL) {
         cmd_defer(call, CMD_REFUSED);
         return false;
@@ -400,10 +408,15 @@ lock_transaction(struct cmd_call *call, const struct multi_state *multi)
         return false;
     }
     lock_all_needed(call, multi);
+    *can_undo = (multi->flags & CMD_WRITE) &&
+                whole_exec_needs_undo(call, multi->multipliers);
+    kind = *can_undo ? packed_kind(call->client) : PACKED_HERE;
+    *can_undo = kind == PACKED_WHOLE && !(multi->flags & CMD_NESTS);
     if ((call->client->watched_count > 0 ||
          (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
         (meets_lease(call) || meets_walk(call, multi) ||
-         has_large_copy(call, multi))) {
+         has_large_copy(call, multi) ||
+         (kind == PACKED_MIXED && call->env->coordinator != NULL))) {
         cmd_defer(call, CMD_REFUSED);
         unlock_all_needed(call, multi);
         return false;
@@ -416,6 +429,7 @@ multi_exec(struct cmd_call *call)
 {
     struct client *client = call->client;
     struct multi_state *multi = client->multi;
+    bool can_undo;
 
     if (!(client->flags & CLIENT_MULTI)) {
         reply_error(call->reply, "ERR EXEC without MULTI");
@@ -432,13 +446,13 @@ multi_exec(struct cmd_call *call)
         cmd_defer(call, CMD_FETCHING);
         return;
     }
-    if (!lock_transaction(call, multi)) return;
+    if (!lock_transaction(call, multi, &can_undo)) return;
     cmd_clock_update(call);
     client->multi = NULL; /* ours: DISCARD and RESET may be queued */
     client->flags &= ~(uint32_t)CLIENT_MULTI;
     if (watched_are_unchanged(call)) {
         multi_unwatch(client);
-        run_queue(call, multi);
+        run_queue(call, multi, can_undo);
         outbox_send_locked(call);
     } else {
         multi_unwatch(client);

@@ -16,9 +16,10 @@ struct queued {
 struct multi_state {
     struct queued *queue; /* owned */
     uint32_t count, room;
-    uint32_t db;    /* selected after the queued commands, if count > 0 */
-    uint32_t flags; /* of all queued commands */
-    size_t bytes;   /* of all queued commands */
+    uint32_t db;          /* selected after the queued commands, if count > 0 */
+    uint32_t flags;       /* of all queued commands */
+    uint32_t multipliers; /* see whole_exec.h */
+    size_t bytes;         /* of all queued commands */
 };
 
 #endif

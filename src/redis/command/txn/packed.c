@@ -11,6 +11,7 @@
 #include "redis/command/gates.h"
 #include "redis/command/txn/large_copy.h"
 #include "redis/command/txn/multi_inside.h"
+#include "redis/command/txn/whole_exec.h"
 #include "storage/persist/journal.h"
 #include "storage/store/eviction/pressure.h"
 
@@ -184,7 +185,8 @@ watched_are_unchanged(struct packed_reader *reader)
 }
 
 static void
-run_commands(struct cmd_call *call, struct packed_reader *reader)
+run_commands(struct cmd_call *call, struct packed_reader *reader,
+             struct whole_exec *exec)
 {
     struct named_command command;
 
@@ -205,28 +207,59 @@ run_commands(struct cmd_call *call, struct packed_reader *reader)
             .nest = call->nest,
         };
 
-        cmd_run_held(&inner);
+        whole_exec_run(exec, &inner);
     }
 }
 
-static bool
-has_large_copy(struct packed_reader reader)
+struct survey {
+    uint32_t multipliers; /* see whole_exec.h */
+    bool has_write, has_large_copy;
+};
+
+static struct survey
+survey_commands(struct packed_reader reader)
 {
+    bool has_log = journal_log(reader.call->store) != NULL;
     struct named_command command;
+    struct survey survey = {0};
 
-    if (journal_log(reader.call->store) == NULL) return false;
+    if (!(reader.call->spec->flags & CMD_WRITE)) return survey;
     while (packed_next_command(&reader, &command)) {
-        if (large_copy_is_queued(reader.call, &command)) return true;
+        if (!(command.spec->flags & CMD_WRITE)) continue;
+        survey.has_write = true;
+        survey.multipliers += whole_exec_is_multiplier(command.spec);
+        survey.has_large_copy |=
+            has_log && large_copy_is_queued(reader.call, &command);
     }
-    return false;
+    return survey;
 }
 
-/* See expansion.h. Only the coordinator can undo the earlier commands then. */
+/* See expansion.h. */
 static bool
 may_be_refused(const struct cmd_call *call)
 {
     return (call->spec->flags & CMD_WRITE) &&
            (gates_names_overfull(call) || store_is_overfull(call->store));
+}
+
+static void
+run_whole(struct cmd_call *call, struct packed_reader *reader)
+{
+    struct survey survey = survey_commands(*reader);
+    struct whole_exec exec;
+
+    if (may_be_refused(call) || survey.has_large_copy) {
+        cmd_defer(call, CMD_SPANNING);
+        return;
+    }
+    whole_exec_begin(&exec, call,
+                     survey.has_write &&
+                         whole_exec_needs_undo(call, survey.multipliers));
+    reply_array(call->reply, reader->command_count);
+    key_locks_swap(call->env);
+    run_commands(call, reader, &exec);
+    key_locks_swap(call->env);
+    (void)whole_exec_end(&exec, call);
 }
 
 void
@@ -244,18 +277,12 @@ packed_run(struct cmd_call *call)
         reply_null_array(call->reply);
         return;
     }
-    if (call->nest == NULL &&
-        (may_be_refused(call) || has_large_copy(reader))) {
-        cmd_defer(call, CMD_SPANNING);
-        return;
-    }
-    reply_array(call->reply, reader.command_count);
     if (call->nest == NULL) {
-        effects_begin(call, false);
-        key_locks_swap(call->env);
+        run_whole(call, &reader);
+    } else { /* the nest can undo it */
+        reply_array(call->reply, reader.command_count);
+        run_commands(call, &reader, &(struct whole_exec){0});
     }
-    run_commands(call, &reader);
-    if (call->nest == NULL) key_locks_swap(call->env);
     call->client->db = db;
 }
 

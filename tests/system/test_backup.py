@@ -404,6 +404,21 @@ def test_a_large_snapshot_is_removed_in_parts(start_node, tmp_path):
 
 
 @pytest.mark.full
+def test_a_backup_waits_for_the_writes_of_an_outage(start_ring, start_node,
+                                                    tmp_path):
+    ring = start_ring(3, "--sloppy-quorum", 1, relay=True)
+    target, backup = start_node(), tmp_path / "backup"
+    ring.partition([ring[2]])
+    wait_for(lambda: ring[2].call("SET", "provisional", 1))
+    wait_for(lambda: ring[0].call("INCR", "ordered"))
+    fail(ring[0], 5, "writes of an outage", "backup", backup, "--wait=3")
+    ring.heal()
+    succeed(ring[0], "backup", backup)
+    succeed(target, "restore", backup)
+    assert target.call("GET", "provisional") == "1"
+
+
+@pytest.mark.full
 def test_a_pause_ends_by_itself(start_ring):
     ring = start_ring(3, "--quorum-timeout-ms", 1000)
     clients = [node.client(decode_responses=False) for node in ring]

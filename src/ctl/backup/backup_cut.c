@@ -171,6 +171,7 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
     node->time_ms = value_int(reply, "time_ms");
     node->has_log = value_bool(reply, "has_log");
     node->is_drained = value_bool(reply, "is_drained");
+    node->has_undelivered = value_bool(reply, "has_undelivered");
     node->is_in_ring = value_bool(reply, "in_ring");
     node->has_stubs = value_bool(reply, "has_stubs");
     node->has_settings = value_bool(reply, "has_settings");
@@ -247,6 +248,16 @@ are_drained(const struct cut *cut)
 }
 
 static bool
+have_delivered(const struct cut *cut)
+{
+    for (uint32_t i = 0; i < cut->members.count; i++) {
+        if (cut_is_open(&cut->nodes[i]) && cut->nodes[i].has_undelivered)
+            return false;
+    }
+    return true;
+}
+
+static bool
 repeat(struct cut *cut, const char *subcommand,
        bool (*is_done)(const struct cut *cut), int64_t until_ms)
 {
@@ -306,6 +317,9 @@ try_until_cut(struct cut *cut)
         if (!has_all_slots(cut)) {
             (void)hinder(cut, "some slots have no primary that answers, or are "
                               "being moved; see kula-ctl status");
+        } else if (!have_delivered(cut)) {
+            (void)hinder(cut, "a node has not delivered the writes of an "
+                              "outage; see kula-ctl status");
         } else if (wait_now_ms() >= next_ms && pause_and_cut(cut, &next_ms)) {
             return true;
         }

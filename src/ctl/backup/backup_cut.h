@@ -4,7 +4,8 @@
  *
  * Each step goes to all nodes at once:
  *
- *     BEGIN    until all have a complete log, and each slot has one primary
+ *     BEGIN    until all have a complete log, each slot has one primary, and
+ *              the primaries have all provisional writes
  *     DRAIN    until no node has a split write under way
  *     PAUSE    until each slot is quiet at one node (replication/host/pause.h)
  *     CUT      the same slots must still be quiet ...
@@ -31,8 +32,9 @@ struct cut_node {
     uint32_t slot_count;
     int64_t layout, time_ms;
     bool has_log, is_drained, is_in_ring, has_stubs, has_settings;
-    bool was_asked;    /* in the present round */
-    redisReply *files; /* owned; the reply to FILES */
+    bool has_undelivered; /* provisional writes, in reply to BEGIN */
+    bool was_asked;       /* in the present round */
+    redisReply *files;    /* owned; the reply to FILES */
 };
 
 struct cut {

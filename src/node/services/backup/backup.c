@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "cluster/replication/host/access.h"
+#include "cluster/replication/host/forks/held_writes.h"
 #include "cluster/replication/host/pause.h"
 #include "node/services/backup/ring_state.h"
 #include "node/services/service/api.h"
@@ -92,7 +93,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     if (sets != NULL &&
         (placement == NULL || placement->phase == PLACEMENT_STABLE))
         add(sets, slots);
-    reply_map(call->reply, 10);
+    reply_map(call->reply, 11);
     reply_bulk_str(call->reply, "slots");
     reply_bulk(call->reply, bytes_of(slots, sizeof(slots)));
     control_put_int(call->reply, "layout",
@@ -100,6 +101,10 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     control_put_int(call->reply, "has_log", log != NULL);
     control_put_int(call->reply, "is_drained",
                     sets == NULL || sets_are_drained(sets));
+    /* The search is too slow for a pause. */
+    control_put_int(call->reply, "has_undelivered",
+                    sets != NULL && !state_of(node_of(call))->has_paused &&
+                        held_writes_are_undelivered(sets));
     control_put_int(call->reply, "in_ring", sets != NULL);
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
     control_put_int(call->reply, "has_rules", true);

@@ -88,6 +88,25 @@ progress_of(const struct sets *sets, const struct set_view *view, uint32_t slot)
     return ARRIVED;
 }
 
+/* Unlike an announcement, this suspects the keys that a restart has loaded. */
+bool
+held_writes_are_undelivered(const struct sets *sets)
+{
+    const struct delivery *keys = &sets->sloppy.keys;
+
+    if (sets->present.table == NULL ||
+        keys->unclean_count + sets->sloppy.hints.unclean_count == 0)
+        return false;
+    for (uint32_t slot = 0; slot < sets->present.table->slot_count; slot++) {
+        const struct set_view *view = sets_slot_view(sets, slot);
+
+        if (progress_of(sets, view, slot) == HELD ||
+            holds_keys(keys, view, slot))
+            return true;
+    }
+    return false;
+}
+
 static void
 list_held_sets(const struct sets *sets, struct buf *items)
 {

@@ -26,6 +26,8 @@
 void held_writes_deinit(struct sets *sets);
 /* Update this node's items of the announcement. Call it in each turn. */
 void held_writes_survey(struct sets *sets);
+/* Return true if some primary may lack a provisional write of this node. */
+bool held_writes_are_undelivered(const struct sets *sets);
 /* Update the marks, after the directory has changed or some time has passed. */
 void held_writes_follow(struct sets *sets);
 /* Return true if a command must wait for the slot, and ask for it. */

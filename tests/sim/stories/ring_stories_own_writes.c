@@ -383,6 +383,41 @@ CASE(ring_outages, an_own_write_passes_a_long_delivery)
     sim_free(sim);
 }
 
+/* The slot itself takes twice as long as a stuck holder is awaited. */
+CASE(ring_outages, a_slow_delivery_is_not_given_up)
+{
+    enum { VALUES = 12, BYTES = 100 * 1000, BYTES_PER_MS = 200 };
+
+    for (uint32_t reader = 0; reader < 2; reader++) {
+        struct scene scene = scene_of(&SLOPPY, 837);
+        struct sim *sim = scene.sim;
+        struct buf line = {0}, exists = {0};
+
+        cut_for(&scene, LONG_MS);
+        buf_must_printf(&exists, "EXISTS");
+        for (uint32_t i = 0; i < VALUES; i++) {
+            line.used = 0;
+            buf_must_printf(&line, "SET {k}%u %0*d%c", i, BYTES, 0, '\0');
+            SAYS(sim, scene.others[0], line.data, "+OK\r\n");
+            buf_must_printf(&exists, " {k}%u", i);
+        }
+        buf_must_add(&exists, "", 1);
+        for (uint32_t from = 0; from < NODES; from++) {
+            if (scene.away >> from & 1) continue;
+            sim_limit(sim, from, scene.primary, BYTES_PER_MS);
+            sim_limit(sim, from, scene.follower, BYTES_PER_MS);
+        }
+        sim_heal(sim);
+        await_quorum(&scene, scene.others[reader]);
+        cr_expect(gt(i64,
+                     timed(sim, scene.others[reader], exists.data, ":12\r\n"),
+                     4000));
+        buf_deinit(&line);
+        buf_deinit(&exists);
+        sim_free(sim);
+    }
+}
+
 /* The holder finds the primary before the client's node hears of that. */
 CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
 {

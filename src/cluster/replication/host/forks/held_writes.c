@@ -33,6 +33,7 @@ struct announced_holder {
     struct announced_holder *next;
     uint16_t node; /* RING_NOBODY stands for the unheard peers */
     bool has_questions;
+    bool is_advancing;   /* it has said so since the last tick */
     uint32_t first_slot; /* no earlier one is marked */
     int64_t returned_ms; /* the end of the last outage that it is awaited for */
     struct buf sets;     /* the ids of those that are marked */
@@ -462,7 +463,9 @@ held_writes_answer(struct sets *sets, uint16_t node,
     struct announced_holder *holder = *find_holder(sets, node);
     uint32_t slot = (uint32_t)answer->set;
 
-    if (holder == NULL || holder->states[slot] < ASKED) return;
+    if (holder == NULL) return;
+    holder->is_advancing |= answer->term == node;
+    if (holder->states[slot] < ASKED) return;
     if (answer->term != RING_NOBODY) {
         struct announced_holder *acting =
             *find_holder(sets, (uint16_t)answer->term);
@@ -481,7 +484,7 @@ static void
 give_up(struct sets *sets, struct announced_holder *holder)
 {
     sets->config.log(sets->config.log_context,
-                     "replica sets: a node is slow to deliver the writes of an "
+                     "replica sets: a node cannot deliver the writes of an "
                      "outage; commands no longer wait for them");
     for (uint32_t slot = 0; slot < store_slot_count(sets->config.store);
          slot++) {
@@ -498,7 +501,10 @@ age_questions(struct sets *sets, struct announced_holder *holder)
          slot++) {
         if (holder->states[slot] < ASKED) continue;
         holder->has_questions = true;
-        if (++holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
+        holder->states[slot] =
+            ASKED +
+            urgent_next_age(holder->states[slot] - ASKED, holder->is_advancing);
+        if (holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
             give_up(sets, holder);
         } else if ((holder->states[slot] - ASKED) % URGENT_REPEAT_TICKS == 0) {
             ask(sets, holder, slot);
@@ -512,5 +518,6 @@ held_writes_tick(struct sets *sets)
     for (struct announced_holder *holder = sets->held_writes.holders;
          holder != NULL; holder = holder->next) {
         if (holder->has_questions) age_questions(sets, holder);
+        holder->is_advancing = false;
     }
 }

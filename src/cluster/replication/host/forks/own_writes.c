@@ -15,6 +15,7 @@ struct write_holder {
     struct write_holder *next;
     uint16_t node;
     bool has_questions;
+    bool is_advancing; /* it has said so since the last tick */
     bool is_distant;   /* out of reach ever since it took the last write */
     uint64_t first_id; /* earlier questions do not cover all marked writes */
     uint8_t states[];  /* by slot */
@@ -187,8 +188,10 @@ own_writes_answer(struct sets *sets, uint16_t node,
     uint32_t slot = (uint32_t)answer->set;
 
     ASSERT(answer->set < slot_count(sets) && answer->term < RING_NUMBERS);
-    if (holder == NULL || holder->states[slot] < ASKED ||
-        answer->id < holder->first_id || answer->term == node)
+    if (holder == NULL) return;
+    holder->is_advancing |= answer->term == node;
+    if (holder->states[slot] < ASKED || answer->id < holder->first_id ||
+        answer->term == node)
         return;
     /* Until this node finds the primary too, it would use a fork that lacks
      * the committed writes. The question is repeated. */
@@ -228,7 +231,12 @@ age_questions(struct sets *sets, struct write_holder *holder)
         if (view->outage.is_waiting) continue;
         if (set_view_acting(view) == holder->node) {
             holder->states[slot] = ASKED + URGENT_REPEAT_TICKS - 1;
-        } else if (++holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
+            continue;
+        }
+        holder->states[slot] =
+            ASKED +
+            urgent_next_age(holder->states[slot] - ASKED, holder->is_advancing);
+        if (holder->states[slot] == ASKED + URGENT_GIVE_UP_TICKS) {
             give_up(sets, holder, view);
         } else if ((holder->states[slot] - ASKED) % URGENT_REPEAT_TICKS == 0) {
             ask(sets, holder, slot);
@@ -277,5 +285,6 @@ own_writes_tick(struct sets *sets)
          holder = holder->next) {
         if (is_reachable(sets, holder->node)) holder->is_distant = false;
         if (holder->has_questions) age_questions(sets, holder);
+        holder->is_advancing = false;
     }
 }

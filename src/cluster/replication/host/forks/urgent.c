@@ -10,11 +10,18 @@ enum { QUESTION_MS = 3000, QUESTIONS_MAX = 4 * SLOT_COUNT };
 /* Links are still being replaced when a quorum returns, and lose messages. */
 enum { SILENT_MS = 200 };
 
+/* A hindered delivery tries again, and fails, within this time. */
+enum { WATCHED_MS = 1200 };
+
+/* What the deliveries have met since a question arrived. */
+enum progress { NO_PROGRESS, SOME_PROGRESS, NOTHING_TO_REPORT };
+
 struct question {
     uint64_t id;
     int64_t until_ms;
     uint32_t slot;
     uint16_t node;
+    uint8_t progress;
 };
 
 static void
@@ -74,9 +81,9 @@ urgent_ask(struct sets *sets, uint16_t node,
            const struct cells_message *message)
 {
     struct sloppy *sloppy = &sets->sloppy;
-    const struct question question = {message->id,
-                                      sets->time.now_ms + QUESTION_MS,
-                                      (uint32_t)message->set, node};
+    const struct question question = {
+        message->id, sets->time.now_ms + QUESTION_MS, (uint32_t)message->set,
+        node, NO_PROGRESS};
 
     ASSERT(message->set < store_slot_count(sets->config.store));
     if (sloppy->urgent.questions.used >= QUESTIONS_MAX * sizeof(question))
@@ -87,6 +94,19 @@ urgent_ask(struct sets *sets, uint16_t node,
     guard_note_due(sets);
 }
 
+static void
+note_progress(struct urgent *urgent, const struct cells_message *answer)
+{
+    struct question *all = (void *)urgent->questions.data;
+    uint8_t progress = answer->kind == CELLS_TAKEN && answer->cells.size == 0
+                           ? SOME_PROGRESS
+                           : NOTHING_TO_REPORT;
+
+    for (size_t i = 0; i < urgent->questions.used / sizeof(*all); i++) {
+        if (all[i].progress < progress) all[i].progress = progress;
+    }
+}
+
 /* Cells that come back are for locked keys, and are among the hints now. */
 void
 urgent_answer(struct sets *sets, const struct cells_message *answer)
@@ -95,6 +115,7 @@ urgent_answer(struct sets *sets, const struct cells_message *answer)
 
     if (answer->cells.size > 0)
         urgent->hints.survey_ms = sets->time.now_ms + LOCKED_CELLS_RETRY_MS;
+    note_progress(urgent, answer);
     delivery_answer(&urgent->keys, answer, sets->time.now_ms);
     delivery_answer(&urgent->hints, answer, sets->time.now_ms);
 }
@@ -116,30 +137,59 @@ is_delivered(const struct sets *sets, uint32_t slot, uint32_t *acting)
            delivery_has_arrived(&urgent->hints, slot, view->acting_term);
 }
 
+/* Return true if the slot's delivery only takes long. With a W above the commit
+ * quorum, it may also be waiting for an owner that is down. */
+static bool
+is_merely_slow(struct sets *sets, const struct question *question)
+{
+    const struct set_view *view = sets_slot_view(sets, question->slot);
+    const struct sloppy *sloppy = &sets->sloppy;
+
+    return question->progress == SOME_PROGRESS &&
+           sets->time.now_ms >= question->until_ms - QUESTION_MS + WATCHED_MS &&
+           set_view_has_quorum(view) &&
+           sloppy->hints_host.target(sets, question->slot).can_confirm &&
+           sloppy->keys_host.links.unsent(sets, view->primary) != SIZE_MAX &&
+           max_u64(sloppy->keys.copies, sloppy->hints.copies) <=
+               ring_sets_of_slot(sets->present.table, question->slot)->quorum;
+}
+
+static void
+send_answer(struct sets *sets, const struct question *question, uint32_t at)
+{
+    bool has_primary =
+        sets_slot_view(sets, question->slot)->published & SLOT_IS_ORDERED;
+
+    sets->sloppy.keys_host.links.send(
+        sets, question->node,
+        &(struct cells_message){.kind = CELLS_HURRIED,
+                                .copies = has_primary,
+                                .id = question->id,
+                                .set = question->slot,
+                                .term = at});
+}
+
 static void
 answer_questions(struct sets *sets)
 {
     struct buf *questions = &sets->sloppy.urgent.questions;
     struct question *all = (void *)questions->data;
+    uint16_t told = RING_NOBODY;
     size_t kept = 0;
 
     for (size_t i = 0; i < questions->used / sizeof(*all); i++) {
         uint32_t acting;
 
         if (is_delivered(sets, all[i].slot, &acting)) {
-            bool has_primary =
-                sets_slot_view(sets, all[i].slot)->published & SLOT_IS_ORDERED;
-
-            sets->sloppy.keys_host.links.send(
-                sets, all[i].node,
-                &(struct cells_message){.kind = CELLS_HURRIED,
-                                        .copies = has_primary,
-                                        .id = all[i].id,
-                                        .set = all[i].slot,
-                                        .term = acting});
-        } else if (sets->time.now_ms < all[i].until_ms) {
-            all[kept++] = all[i];
+            send_answer(sets, &all[i], acting);
+            continue;
         }
+        if (is_merely_slow(sets, &all[i])) {
+            if (all[i].node != told) send_answer(sets, &all[i], sets->self);
+            told = all[i].node;
+            all[i].progress = NOTHING_TO_REPORT;
+        }
+        if (sets->time.now_ms < all[i].until_ms) all[kept++] = all[i];
     }
     questions->used = kept * sizeof(*all);
     if (kept == 0) buf_deinit(questions);

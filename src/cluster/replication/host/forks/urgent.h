@@ -7,6 +7,9 @@
  * changes nothing, so the pairs know nothing of each other. Only the ordinary
  * one lets this node drop hints or have its keys repaired.
  *
+ * While a delivery is slow but advances, its holder answers that the writes are
+ * still at itself. The node that has asked then does not give them up.
+ *
  * The lock must be held.
  */
 #ifndef CLUSTER_REPLICATION_HOST_FORKS_URGENT_H
@@ -22,6 +25,14 @@ enum {
     URGENT_REPEAT_TICKS = 3, /* the question may have been lost with its link */
     URGENT_GIVE_UP_TICKS = 30, /* the holder does not reach the primary */
 };
+
+/* Return a question's age after a further tick. `is_advancing` says that the
+ * holder has reported progress during it. */
+static inline uint8_t
+urgent_next_age(uint8_t age, bool is_advancing)
+{
+    return (uint8_t)((is_advancing ? age % URGENT_REPEAT_TICKS : age) + 1);
+}
 
 static inline void
 urgent_send_question(struct sets *sets, uint16_t holder, uint32_t slot)

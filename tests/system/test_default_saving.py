@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import threading
+import time
 
 import pytest
 import redis
@@ -319,6 +320,37 @@ def test_a_read_only_node_runs_in_memory(make_node):
         assert node.call("FLUSHALL") and node.call("SET", "key", 1)
         assert "is not writable" in node.log()
         node.stop()
+
+
+@full
+@pytest.mark.parametrize("count", [1, 3])
+def test_no_write_is_taken_beside_a_read_only_log(make_ring, count):
+    ring = make_ring(3, "--quorum-timeout-ms", 1000)
+
+    def remount(mode):
+        for node in ring[:count]:
+            run("mount", "-o", f"remount,{mode}", node.dir, check=True)
+
+    with small_disks(ring, 256):
+        await_logs(ring.start())
+        ring[0].call("SET", "key", "old")
+        stop_all(ring)
+        remount("ro")
+        for node in ring:
+            node.start(wait=False)
+        wait_for(lambda: "copy-unwritable" in findings(ring[0]),
+                 errors=ValueError)
+        if count == 1:
+            wait_for(lambda: ring[0].call("SET", "key", "new"))
+        else:
+            time.sleep(2)  # it must not give up its log meanwhile
+            with pytest.raises(redis.RedisError):
+                ring[0].call("SET", "key", "new")
+        for node in ring:
+            node.kill()
+        remount("rw")
+        value = ring.start()[0].call("GET", "key")
+        assert value == ("new" if count == 1 else "old")
 
 
 @pytest.mark.ci

@@ -61,6 +61,11 @@ save_obstacle(const struct node *node)
     bool is_chosen = settings_is_set(settings, SETTING_SAVE);
     bool is_in_ring = save_is_in_ring(node);
 
+    /* A read-only directory cannot record that its log is out of date. A later
+     * run would take that log for intact, without the writes of this one. */
+    if (saving->directory == SAVE_READ_ONLY && saving->began_with_log &&
+        save_was_in_ring(node))
+        return SAVE_UNHINDERED;
     /* Only snapshots need links, so a log that was asked for is kept. */
     if (saving->directory != SAVE_UNHINDERED &&
         (saving->directory != SAVE_NO_LINKS ||

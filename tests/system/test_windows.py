@@ -610,6 +610,7 @@ def test_no_command_misses_a_write_that_is_stuck(start_six):
         node.pause()
     assert client(*mset(keys, "stuck")).startswith("-UNCERTAIN")
     assert client("GET", keys[0]).startswith("-BUSY")
+    assert client("SET", keys[0], "new", "EX", 0).startswith("-ERR")
     # This would keep the old value, and the piece would then skip its own.
     assert client("EXPIRE", keys[0], 1000).startswith("-BUSY")
     assert client("SET", keys[0], "new") == OK
@@ -619,6 +620,31 @@ def test_no_command_misses_a_write_that_is_stuck(start_six):
         node.resume()
     await_no_holds(ring)
     assert client("GET", keys[0]) == b"new"
+
+
+@FULL
+def test_a_killed_worker_takes_no_job(start_six):
+    ring = start_six()
+    high, low = list(led_keys(ring).values())[:2]
+    worker, client = connect(ring[0]), connect(ring[1])
+    worker_id = worker("CLIENT", "ID")[1:]
+    client("RPUSH", low, "first", "second")
+    assert worker("BLPOP", high, low, 0) == [low.encode(), b"first"]
+    # A backup takes no new holds, so the next pop keeps trying.
+    operators = [connect(node) for node in ring]
+    for step in "BEGIN", "DRAIN", "PAUSE":
+        for operator in operators:
+            assert not is_error(operator("KULA.BACKUP", step))
+    windows = total(ring, "windows")
+    worker.send("BLPOP", high, low, 0)
+    wait_for(lambda: total(ring, "windows") > windows + 2, "the attempts")
+    assert ring[0].call("CLIENT", "KILL", "ID", worker_id) == 1
+    for step in "RESUME", "END":
+        for operator in operators:
+            assert not is_error(operator("KULA.BACKUP", step))
+    assert client(*mset(["a", "b", "c", "d"], 1)) == OK
+    await_no_holds(ring)
+    assert client("LRANGE", low, 0, -1) == [b"second"]
 
 
 @FULL

@@ -186,9 +186,9 @@ write_changes_begin(struct execution *exec, const struct cmd_call *call,
     context->protects_sequences =
         is_provisional && atomic_load(&view->is_conditional_safe);
     call->env->marks_absent_deletes =
-        has_rivals &&
-        (call->store != coord->store || !atomic_load(&view->has_pressure) ||
-         (is_provisional && policy_evicts_all(coord->store)));
+        has_rivals && (call->store != coord->store || exec->is_after_holds ||
+                       !atomic_load(&view->has_pressure) ||
+                       (is_provisional && policy_evicts_all(coord->store)));
     exec->store = call->store;
     context->is_self_contained = true;
     exec->is_sorted = false;

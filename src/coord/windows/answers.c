@@ -179,6 +179,19 @@ awaits_hold(const struct window *window, const struct window_member *member)
     return false;
 }
 
+/* A bundle is of no use in part, and must not pop for a client that has left.
+ */
+static inline bool
+must_leave(struct coord *coord, struct queue_item *item)
+{
+    const struct client_queue *queue = item->queue;
+
+    return (abandoned_may_be_item(coord, item) &&
+            abandoned_check_item(coord, item)) ||
+           (UNLIKELY(item->is_bundled) &&
+            (queue->unordered != queue->bundle_size || queue->client == NULL));
+}
+
 /* Each chain keeps the longest prefix whose commands are held or have failed.
  * Return true if any member is in one. */
 static bool
@@ -193,11 +206,7 @@ mark_chosen(struct coord *coord, const struct window *window)
         struct window_member *member = &members[i];
         struct queue_item *item = member->item;
 
-        if ((abandoned_may_be_item(coord, item) &&
-             abandoned_check_item(coord, item)) ||
-            (UNLIKELY(item->is_bundled) &&
-             item->queue->unordered != item->queue->bundle_size))
-            member->fate = HOLD_ALONE;
+        if (must_leave(coord, item)) member->fate = HOLD_ALONE;
         member->is_chosen = member->fate < HOLD_LATER &&
                             item->queue->cut != cut &&
                             !awaits_hold(window, member);

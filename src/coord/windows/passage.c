@@ -7,6 +7,7 @@
 #include "coord/quorum.h"
 #include "coord/windows/access.h"
 #include "coord/windows/recovery.h"
+#include "storage/store/replicate.h"
 
 /* A waiting request renews its place at each attempt. No rule depends on this
  * time: one that has lost its place waits for all holds again. */
@@ -87,13 +88,24 @@ is_younger(struct standing standing, const struct ledger_lock *lock,
     const struct ledger_record *hold = lock->record, *place = standing.place;
 
     if (hold == place) return true;
-    if (hold->serial <= standing.found ||
+    if (max_u64(hold->serial, hold->unordered) <= standing.found ||
         (access_of(call).does & lock->access.forbids))
         return false;
     if (place == NULL) return lock->access.does != 0;
     return hold->note.kind == LEDGER_PLACE ||
            passage_are_compatible(&hold->note, ledger_set_at(&place->note, 0),
                                   place->note.copies);
+}
+
+bool
+passage_is_overwritten(struct store *store, const struct store_key *key,
+                       struct stamp since)
+{
+    struct store_sight sight;
+
+    return store_look(store, key, 0, &sight) &&
+           stamp_is_provisional(sight.record.stamp) &&
+           sight.record.stamp.bits > since.bits;
 }
 
 static bool
@@ -105,31 +117,39 @@ lacks_quorum(const struct coord *coord, uint64_t set)
            route.is_without_quorum;
 }
 
-static bool
-replaces_value(const struct cmd_call *call)
-{
-    return write_class_of(call->spec, call->args, call->arg_count) >=
-           WRITE_DELETE;
-}
-
-/* Nobody knows if such a piece will run, and its client may have had OK. So in
- * a set with a quorum, a sloppy command passes it only if the piece cannot
- * change that command's result. */
+/* Nobody knows if such a piece will run. */
 static NOINLINE bool
-is_passed_in_outage(const struct coord *coord, const struct op *op,
-                    const struct local_set *local,
-                    const struct ledger_lock *lock, const struct cmd_call *call)
+is_passable_in_outage(const struct coord *coord, const struct op *op,
+                      const struct ledger_record *hold,
+                      const struct cmd_call *call)
 {
     struct impact_quorums needs;
 
     if (op_is_batch(op) || op_is_branch(op) ||
-        !lacks_quorum(coord, ledger_set_at(&lock->record->note, 0)))
+        !lacks_quorum(coord, ledger_set_at(&hold->note, 0)))
         return false;
     needs = quorum_needs(coord, call);
     return !needs.is_strict && !needs.is_per_datacenter &&
-           !op_is_watching(call) &&
-           (lock->access.does == 0 || lock->is_overwritten ||
-            replaces_value(call) || lacks_quorum(coord, local->set->id));
+           !op_is_watching(call);
+}
+
+/* The client of a stuck piece may have had OK. So in a set with a quorum, a
+ * command passes it only if the piece cannot change that command's result. Only
+ * a caller with the key's slot locked gives `key`. */
+static NOINLINE bool
+is_independent(const struct coord *coord, const struct local_set *local,
+               struct ledger_lock *lock, const struct cmd_call *call,
+               const struct store_key *key)
+{
+    struct window_head head;
+
+    if (key != NULL && window_head_read(lock->record->note.head, &head))
+        lock->is_overwritten = passage_is_overwritten(
+            call->store, key, (struct stamp){head.stamp});
+    return lock->access.does == 0 || lock->is_overwritten ||
+           write_class_of(call->spec, call->args, call->arg_count) >=
+               WRITE_DELETE ||
+           lacks_quorum(coord, local->set->id);
 }
 
 /* With `exec`, note what passing means for the execution. */
@@ -144,7 +164,7 @@ find_obstacle(const struct coord *coord, const struct op *op,
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (uint32_t i = 0; local->ledger.holds > 0 && i < count; i++) {
-        for (const struct ledger_lock *lock = NULL;
+        for (struct ledger_lock *lock = NULL;
              (lock = ledger_next_hold(&local->ledger, keys[i].hash, lock));) {
             struct ledger_record *hold = lock->record;
 
@@ -154,7 +174,9 @@ find_obstacle(const struct coord *coord, const struct op *op,
                 !(op->set.has_standins && hold->note.kind == LEDGER_PIECE &&
                   hold->note.copies == 0)) {
                 if (exec != NULL) hold->passed_ms = call->wall_ms;
-            } else if (is_passed_in_outage(coord, op, local, lock, call)) {
+            } else if (is_passable_in_outage(coord, op, hold, call) &&
+                       is_independent(coord, local, lock, call,
+                                      exec != NULL ? &keys[i] : NULL)) {
                 if (exec != NULL) exec->is_after_holds = true;
             } else {
                 oldest = older(oldest, hold);
@@ -172,28 +194,11 @@ passage_obstacle(const struct coord *coord, const struct op *op,
     return find_obstacle(coord, op, local, call, NULL);
 }
 
-static NOINLINE void
-note_overwritten(const struct execution *exec, const struct cmd_call *call)
-{
-    uint32_t count;
-    const struct store_key *keys = cmd_located_keys(call, &count);
-
-    for (uint32_t i = 0; i < count; i++) {
-        for (struct ledger_lock *lock = NULL;
-             (lock =
-                  ledger_next_hold(&exec->local->ledger, keys[i].hash, lock));)
-            lock->is_overwritten = true;
-    }
-}
-
 bool
 passage_allows(struct execution *exec, const struct cmd_call *call)
 {
-    if (find_obstacle(exec->coord, exec->op, exec->local, call, exec) != NULL)
-        return false;
-    if (UNLIKELY(exec->is_after_holds) && replaces_value(call))
-        note_overwritten(exec, call);
-    return true;
+    return find_obstacle(exec->coord, exec->op, exec->local, call, exec) ==
+           NULL;
 }
 
 /* ---- Places ---- */

@@ -34,6 +34,11 @@ void passage_leave(struct op *op, struct local_set *local);
 /* Remove a place. The primary may write. */
 void passage_remove_place(struct local_set *local, uint64_t id);
 
+/* Return true if a sloppy write has changed the key since a piece's moment,
+ * which it can only while that is stuck. Needs only the key's slot locked. */
+bool passage_is_overwritten(struct store *store, const struct store_key *key,
+                            struct stamp since);
+
 /* Return true if two holds may have one key. */
 static inline bool
 passage_are_compatible(const struct ledger_note *hold, uint64_t orderer,

@@ -87,7 +87,7 @@ ask(struct coord *coord, const struct local_set *local,
          record = ledger_next(&local->ledger, record)) {
         if (ledger_set_at(&record->note, 0) != head.set) continue;
         record->is_awaited = false;
-        record->asked = head.stamp;
+        record->asked = max_u64(record->asked, head.stamp);
         if (!is_overdue(coord, local, record)) continue;
         record->resolve_ms = INT64_MAX;
         wire_put_bytes(&body, record->note.head);
@@ -162,8 +162,8 @@ is_absent(struct wire_reader answer, uint64_t window)
 /* A piece that was unordered after a command came is as good as a younger one
  * (README, rule 10). */
 static void
-renew_unordered(struct coord *coord, struct local_set *local,
-                const struct window_head *question, struct bytes reply)
+note_unordered(struct coord *coord, struct local_set *local,
+               const struct window_head *question, struct bytes reply)
 {
     struct wire_reader answer;
 
@@ -174,7 +174,7 @@ renew_unordered(struct coord *coord, struct local_set *local,
             record->serial < question->stamp &&
             ledger_set_at(&record->note, 0) == question->set &&
             is_absent(answer, record->note.transaction))
-            record->serial = question->stamp;
+            record->unordered = max_u64(record->unordered, question->stamp);
     }
     set_locks_wake(coord);
 }
@@ -200,10 +200,11 @@ conclude(struct coord *coord, struct local_set *local, struct bytes asked,
         finish(coord, piece, (struct window_head){0}, bytes_of(NULL, 0), ops);
     }
     while (has_answer && read_order(&answer, &head, &chosen)) {
-        const struct ledger_record *piece =
-            ledger_find(&local->ledger, head.window);
+        struct ledger_record *piece = ledger_find(&local->ledger, head.window);
 
-        if (piece != NULL) finish(coord, piece, head, chosen, ops);
+        if (piece == NULL) continue;
+        piece->asked = UINT64_MAX;
+        finish(coord, piece, head, chosen, ops);
     }
 }
 
@@ -224,7 +225,7 @@ take_answers(struct coord *coord, struct buf *ops)
             head.step != WINDOW_ASK ||
             (local = sets_find(coord->ordered.sets, head.orderer)) == NULL)
             continue;
-        renew_unordered(coord, local, &head, reply);
+        note_unordered(coord, local, &head, reply);
         conclude(coord, local, wire_bytes(&args), reply, ops);
     }
     buf_deinit(&coord->windows.answers);

@@ -6,6 +6,7 @@
 #include "coord/one_set/stubs.h"
 #include "coord/one_set/waiting.h"
 #include "coord/windows/check.h"
+#include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
 #include "coord/windows/recovery.h"
 #include "redis/command/call_stats.h"
@@ -94,16 +95,10 @@ is_unchanged(struct running *running, const struct cmd_call *one,
     return cmd_batch_version(one, &version) && version == expected;
 }
 
-/* Return true if a sloppy write has changed the key while the piece was stuck.
- */
 static bool
 is_overwritten(const struct running *running, const struct store_key *key)
 {
-    struct store_sight sight;
-
-    return store_look(running->call.store, key, 0, &sight) &&
-           stamp_is_provisional(sight.record.stamp) &&
-           sight.record.stamp.bits > running->moment.bits;
+    return passage_is_overwritten(running->call.store, key, running->moment);
 }
 
 /* Run a write on the keys that are not overwritten, if it can be divided. Only

@@ -70,7 +70,7 @@ struct ledger_lock {
     /* In a hold. */
     struct ledger_access access;
     uint8_t notices;     /* the effects that it must be ordered with */
-    bool is_overwritten; /* on this copy, a sloppy write has passed it */
+    bool is_overwritten; /* when last looked at: by a later sloppy write */
 };
 
 struct ledger_record {
@@ -80,7 +80,9 @@ struct ledger_record {
     size_t bytes;
     /* Only this copy knows these. */
     uint64_t serial; /* larger in younger records */
-    uint64_t asked;  /* of a piece: the serial of the last question about it */
+    /* Of a piece: the serials of the last question about its order, and of the
+     * last that found none. UINT64_MAX: it needs no further one. */
+    uint64_t asked, unordered;
     int64_t since_ms;
     int64_t resolve_ms;    /* not before then; INT64_MAX: that is under way */
     int64_t unanswered_ms; /* of a flush: ASK has failed since then, or 0 */

@@ -68,7 +68,7 @@ tag_in_ordering_set(struct sim *sim)
 
         cr_assert(tag <= 'z');
         if (isalnum(tag) &&
-            ring_set_index(sets_id(sim_sets(sim, 0), slot)) == 0)
+            sets_id(sim_sets(sim, 0), slot) == sets_id(sim_sets(sim, 0), 0))
             return tag;
     }
 }
@@ -302,15 +302,19 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
-/* A command that would run without a quorum passes the piece. */
-CASE(ring_windows, a_stuck_piece_locks_its_keys_only_in_strict_mode)
+CASE(ring_windows, only_a_sloppy_overwrite_passes_a_stuck_piece)
 {
     struct scene scene;
 
     has_windows = true;
     scene = scene_of(NULL);
     get_stuck(&scene, "INCR {?}n");
-    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$-1\r\n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n 5 EX 0"),
+         "-ERR invalid expire time in 'set' command\r\n");
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-BUSY");
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "EXPIRE {?}n 99"), "-BUSY");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n 1"), "+OK\r\n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
     SAYS(scene.sim, scene.b[0], "CONFIG SET quorum-mode strict", "+OK\r\n");
     (void)sim_run_for(scene.sim, 200);
     REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-BUSY");

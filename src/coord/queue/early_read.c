@@ -10,6 +10,7 @@
 #include "cluster/replication/host/read_leases.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/one_set/waiting.h"
+#include "coord/queue/item_call.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/outbox.h"
@@ -54,7 +55,7 @@ make_call(struct coord *coord, const struct queue_item *item,
 {
     const struct batch_kind *kind = &item->kind;
 
-    if (!queue_item_make_call(coord, item, call)) return false;
+    if (!item_call_make(coord, item, call)) return false;
     coord->reply.proto = kind->proto;
     coord->reply.errors = 0;
     if (item->spec->key_shape == CMD_KEYS_ONE)

@@ -8,6 +8,7 @@
 #include "coord/scatter/divide.h"
 
 #include "base/number.h"
+#include "coord/queue/item_call.h"
 #include "coord/route.h"
 #include "coord/scatter/reply_merge.h"
 #include "redis/command/acl/check.h"
@@ -18,7 +19,7 @@ bool
 divide_locate(struct coord *coord, const struct queue_item *item,
               struct cmd_call *call)
 {
-    return queue_item_make_call(coord, item, call) && cmd_locate(call, false);
+    return item_call_make(coord, item, call) && cmd_locate(call, false);
 }
 
 /* ---- A transaction's commands ---- */

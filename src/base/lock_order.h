@@ -27,16 +27,16 @@
  *              SHARED --> NONE
  *              SHARED --> EXECUTING <--> RETURNED --> NONE
  */
-enum sets_hold {
-    SETS_HOLD_NONE,
-    SETS_HOLD_EXECUTING, /* runs an admitted command, without the sets' lock */
-    SETS_HOLD_EXCLUSIVE, /* has the lock, and no command executes */
-    SETS_HOLD_SHARED,    /* has the lock, and commands may be executing */
-    SETS_HOLD_RETURNED,  /* has it again for its command, past the gate */
+enum sets_mode {
+    SETS_MODE_NONE,
+    SETS_MODE_EXECUTING, /* runs an admitted command, without the sets' lock */
+    SETS_MODE_EXCLUSIVE, /* has the lock, and no command executes */
+    SETS_MODE_SHARED,    /* has the lock, and commands may be executing */
+    SETS_MODE_RETURNED,  /* has it again for its command, past the gate */
 };
 
 struct lock_order {
-    uint8_t sets;     /* enum sets_hold */
+    uint8_t sets;     /* enum sets_mode */
     uint8_t worker;   /* with EXECUTING and RETURNED */
     bool is_writing;  /* likewise */
     bool is_dropping; /* see store/order.h */
@@ -48,7 +48,7 @@ extern thread_local struct lock_order lock_order;
 static inline bool
 lock_order_allows_slots(void)
 {
-    return lock_order.sets <= SETS_HOLD_EXCLUSIVE;
+    return lock_order.sets <= SETS_MODE_EXCLUSIVE;
 }
 
 #endif

@@ -42,7 +42,7 @@ prefetch_clients(const struct coord *coord, const struct set_batch *batch)
         const struct client_queue *queue = item->queue;
 
         if (queue == NULL || queue->client == NULL) continue;
-        queue_item_prefetch_chain(coord, queue->salt, item->keys->slot);
+        queue_item_prefetch_bucket(coord, queue->salt, item->keys->slot);
         PREFETCH(&queue->client->wrote.is_more_slots);
         PREFETCH_WRITE(&queue->client->op_bytes);
     }

@@ -20,6 +20,6 @@ dispatch(struct coord *coord, struct outcome outcome)
 
 /* Pass on the replies whose messages have arrived. Return true if there was
  * one, which may let another go on. */
-bool dispatch_held(struct coord *coord);
+bool dispatch_delayed(struct coord *coord);
 
 #endif

@@ -121,7 +121,7 @@ has_lost_lease(const struct cmd_call *call)
     }
     /* A move may be waiting for the transaction's other sets. */
     return call->lease_owner != 0 && cmd_keys_are_moving(call->env->shared) &&
-           cmd_is_held(call);
+           cmd_has_leaving_key(call);
 }
 
 bool

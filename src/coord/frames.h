@@ -45,8 +45,8 @@ static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT < REQUEST_IMPORT_SOURCE,
               "the scope ends below the last flag");
 
 enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1 */
-/* A read has no use for W. With this one, a listing of keys passes holds,
- * because its transaction has them (txn/cross_hold.h). */
+/* A read has no use for W. With this one, a listing of keys passes the locks on
+ * all keys, because its transaction has them (txn/cross_lock.h). */
 enum { REQUEST_W_OF_HOLDER = QUORUM_MOST + 1 };
 
 struct request_head {

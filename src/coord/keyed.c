@@ -70,9 +70,9 @@ belongs_in_set(const struct coord *coord, const struct op *op,
 
     return op->asker.parent == NULL && local_nest_has_met_key(call->env) &&
            sets_status(sets)->total == 1 && sets_is_ordered(sets, 0) &&
-           !minority_holds_clients(coord) &&
+           !minority_stops_clients(coord) &&
            (!is_read_sent_as_write(call) ||
-            local_nest_has_met_listing(call->env)); /* cheaper than a hold */
+            local_nest_has_met_listing(call->env)); /* cheaper than locking */
 }
 
 /* A script that declares no key starts here, so it needs no quorum unless it
@@ -105,7 +105,7 @@ keyed_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
     struct outcome outcome;
     uint32_t count;
 
-    if (minority_holds_clients(coord) &&
+    if (minority_stops_clients(coord) &&
         minority_stops(coord, routing, call, &outcome))
         return outcome;
     (void)cmd_located_keys(call, &count);

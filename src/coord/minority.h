@@ -16,10 +16,10 @@
 
 /* While this holds, every command must take an op of its own. */
 static inline bool
-minority_holds_clients(const struct coord *coord)
+minority_stops_clients(const struct coord *coord)
 {
     return UNLIKELY(coord->view != NULL &&
-                    atomic_load_explicit(&coord->view->holds_clients,
+                    atomic_load_explicit(&coord->view->stops_clients,
                                          memory_order_relaxed));
 }
 

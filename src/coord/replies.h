@@ -45,7 +45,7 @@ void replies_add_position(struct buf *text, struct position position);
 /* Remove them again. Return false if the text is too short. */
 WARN_UNUSED bool replies_take_position(struct bytes *text,
                                        struct position *position);
-/* Send the held replies that the log now covers. */
+/* Send the delayed replies that the log now covers. */
 void replies_turn(struct coord *coord);
 void replies_link_lost(struct coord *coord, const struct link *link);
 void replies_free(struct coord *coord);

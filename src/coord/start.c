@@ -50,22 +50,22 @@ needs_finished_commits(const struct cmd_call *call)
 
 /* Return true for a command of the transaction that holds all keys. */
 static bool
-has_hold(const struct routing *routing, const struct cmd_call *call)
+has_lock(const struct routing *routing, const struct cmd_call *call)
 {
     return call->client->quorum.w == REQUEST_W_OF_HOLDER ||
            atomic_flush_is_inner(routing->asker.parent);
 }
 
-/* On a single node, a command over all keys has met a transaction's hold. It
+/* On a single node, a command over all keys has met a transaction's lock. It
  * runs on its op, which cannot wait for a flush in the background. */
 static struct outcome
-run_after_hold(struct coord *coord, struct routing *routing,
+run_after_lock(struct coord *coord, struct routing *routing,
                struct cmd_call *call)
 {
     struct leases *leases = &coord->env->shared->leases;
     struct outcome outcome;
 
-    if (set_locks_has_stuck_hold(coord))
+    if (set_locks_has_stuck_lock(coord))
         return execute_refuse(coord, routing, call, ALL_KEYS_BUSY_ERROR);
     /* Without a bus, nothing else stops its timeout. */
     if (routing->op != NULL) op_extend(coord, routing->op);
@@ -89,10 +89,10 @@ static struct outcome
 start_keyless(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
-    bool must_wait = walks_all_slots(call->spec) && !has_hold(routing, call);
+    bool must_wait = walks_all_slots(call->spec) && !has_lock(routing, call);
     struct outcome outcome;
 
-    if (minority_holds_clients(coord) &&
+    if (minority_stops_clients(coord) &&
         minority_stops(coord, routing, call, &outcome))
         return outcome;
     /* A search pauses, so it needs an op on a single node too. */
@@ -103,22 +103,22 @@ start_keyless(struct coord *coord, struct routing *routing,
     if (coord_is_alone(coord) && routing->asker.parent != NULL)
         return transaction_run_local(coord, routing, call);
     if (coord_is_alone(coord) && cmd_is_over_all_keys(call->spec))
-        return run_after_hold(coord, routing, call);
+        return run_after_lock(coord, routing, call);
     if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)
         return execute_local(coord, routing, call);
-    if (must_wait && set_locks_has_stuck_hold(coord))
+    if (must_wait && set_locks_has_stuck_lock(coord))
         return execute_refuse(coord, routing, call, ALL_KEYS_BUSY_ERROR);
     /* Other nodes may have switched to the next rules. */
-    if (must_wait && store_is_holding(coord->store))
+    if (must_wait && store_is_switching(coord->store))
         return route_wait(coord, routing, call, WAIT_OWNERSHIP);
     if (needs_finished_commits(call) &&
         finishing_is_awaited(coord, routing->op))
         return finishing_wait(coord, routing, call);
     if (must_wait && !(call->spec->flags & CMD_WRITE) &&
-        atomic_flush_is_holding(coord))
+        atomic_flush_is_locking(coord))
         return route_wait(coord, routing, call, WAIT_FLUSH);
     if ((must_wait || call->spec->route == CMD_ROUTE_READ_SLOT) &&
-        !(call->spec->flags & CMD_WRITE) && own_reads_hold_listings(coord))
+        !(call->spec->flags & CMD_WRITE) && own_reads_delay_listings(coord))
         return route_wait(coord, routing, call, WAIT_OWN_WRITE);
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, routing, call);

@@ -24,16 +24,16 @@ enum {
     STUCK_TICKS = 20,
     SILENT_TICKS = 10, /* of a sender, under urgent pressure */
     TIGHT_RECEIVE_BYTES = 4096,
-    FED_SHARE = 2, /* of the budget; see is_fed() */
+    PUSHED_SHARE = 2, /* of the budget; see gets_pushes() */
     LOG_INTERVAL_S = 10,
 };
 
 enum pressure { EASY, TIGHT, URGENT, CRITICAL };
 
 struct budget {
-    struct chain holders;  /* oldest first */
-    struct chain waiters;  /* for input or a reply, in order of arrival */
-    struct chain starters; /* HOLDING_AWAITS_START, likewise */
+    struct dlist holders;  /* oldest first */
+    struct dlist waiters;  /* for input or a reply, in order of arrival */
+    struct dlist starters; /* FOOTPRINT_AWAITS_START, likewise */
     uint32_t holder_count;
     struct session *favoured;
     uint64_t favoured_commands; /* its count when it was chosen */
@@ -45,11 +45,11 @@ struct budget {
 
 /* Of the node. Each cause of a close has its own rate. */
 struct close_log {
-    _Atomic int64_t due_ms[HOLDING_CLOSES];
+    _Atomic int64_t due_ms[FOOTPRINT_CLOSES];
 };
 
-#define HOLDER(link) CONTAINER_OF(link, struct session, holding.in_holders)
-#define WAITER(link) CONTAINER_OF(link, struct session, holding.in_waiters)
+#define HOLDER(link) CONTAINER_OF(link, struct session, footprint.in_holders)
+#define WAITER(link) CONTAINER_OF(link, struct session, footprint.in_waiters)
 
 static struct budget *
 budget_of(const struct worker *worker)
@@ -111,35 +111,35 @@ has_moved(const struct cmd_env *env, uint64_t from, uint64_t to)
 static void
 list(struct budget *budget, struct session *session)
 {
-    struct holding *holding = &session->holding;
+    struct footprint *footprint = &session->footprint;
 
-    if (holding->is_listed) return;
-    holding->is_listed = true;
-    holding->idle_ticks = 0;
-    holding->moved_bytes = session->client.net_in + session->client.net_out;
-    chain_append(&budget->holders, &holding->in_holders);
+    if (footprint->is_listed) return;
+    footprint->is_listed = true;
+    footprint->idle_ticks = 0;
+    footprint->moved_bytes = session->client.net_in + session->client.net_out;
+    dlist_append(&budget->holders, &footprint->in_holders);
     budget->holder_count++;
 }
 
 static void
 end_wait(struct session *session)
 {
-    if (session->holding.wait == HOLDING_GOES_ON) return;
-    chain_remove(&session->holding.in_waiters);
-    session->holding.wait = HOLDING_GOES_ON;
+    if (session->footprint.wait == FOOTPRINT_GOES_ON) return;
+    dlist_remove(&session->footprint.in_waiters);
+    session->footprint.wait = FOOTPRINT_GOES_ON;
 }
 
 static void
 unlist(struct budget *budget, struct session *session)
 {
-    struct holding *holding = &session->holding;
+    struct footprint *footprint = &session->footprint;
 
-    if (!holding->is_listed) return;
+    if (!footprint->is_listed) return;
     end_wait(session);
-    chain_remove(&holding->in_holders);
+    dlist_remove(&footprint->in_holders);
     budget->holder_count--;
-    holding->is_listed = holding->is_refused = false;
-    holding->runs_large = holding->retries_send = false;
+    footprint->is_listed = footprint->is_refused = false;
+    footprint->runs_large = footprint->retries_send = false;
     if (budget->favoured == session) budget->favoured = NULL;
     session_pause_at(session, SESSION_OUT_PAUSE);
 }
@@ -148,18 +148,18 @@ unlist(struct budget *budget, struct session *session)
 static uint64_t
 input_bytes(const struct session *session)
 {
-    return max_u64(holding_input_bytes(session),
+    return max_u64(footprint_input_bytes(session),
                    resp_parser_wants(&session->parser));
 }
 
 static struct session *
 oldest_sender(struct budget *budget)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &budget->holders) {
+    DLIST_FOR(link, &budget->holders) {
         if (HOLDER(link)->blocked == NULL &&
-            2 * input_bytes(HOLDER(link)) > holding_bytes(HOLDER(link)))
+            2 * input_bytes(HOLDER(link)) > footprint_bytes(HOLDER(link)))
             return HOLDER(link);
     }
     return NULL;
@@ -177,20 +177,20 @@ is_exempt(struct budget *budget, const struct session *session)
 static uint64_t
 blamed_bytes(const struct session *session)
 {
-    if (session->holding.is_refused) return holding_bytes(session);
+    if (session->footprint.is_refused) return footprint_bytes(session);
     return session_may_read(session) && session->client.ops == NULL &&
                    !(session->client.flags & CLIENT_WAITING)
-               ? holding_input_bytes(session)
+               ? footprint_input_bytes(session)
                : 0;
 }
 
 /* Return true if other clients fill its output, so that no pause bounds it. The
  * output of a client with tracking is usually its own replies. */
 static bool
-is_fed(const struct session *session)
+gets_pushes(const struct session *session)
 {
     return (session->client.flags & (CLIENT_SUBSCRIBED | CLIENT_MONITOR)) ||
-           holding_pushed_bytes(session) >= HOLDING_LEAST;
+           footprint_pushed_bytes(session) >= FOOTPRINT_LEAST;
 }
 
 /* Return true if pushes are a main cause of the pressure. */
@@ -198,13 +198,13 @@ static bool
 is_flooded(const struct worker *worker, const struct cmd_env *env)
 {
     uint64_t bytes = 0;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &budget_of(worker)->holders) {
-        if (is_fed(HOLDER(link))) bytes += holding_bytes(HOLDER(link));
+    DLIST_FOR(link, &budget_of(worker)->holders) {
+        if (gets_pushes(HOLDER(link))) bytes += footprint_bytes(HOLDER(link));
     }
     return bytes >
-           env->limits.clients_bytes / FED_SHARE / env->shared->worker_count;
+           env->limits.clients_bytes / PUSHED_SHARE / env->shared->worker_count;
 }
 
 /* A steady reader's window can stay shut for over a second. A sender gets less
@@ -214,13 +214,14 @@ static bool
 is_stuck(const struct budget *budget, const struct session *session,
          bool has_flood)
 {
-    const struct holding *holding = &session->holding;
+    const struct footprint *footprint = &session->footprint;
 
     if (budget->pressure == CRITICAL)
-        return holding->is_refused || holding->idle_ticks > 1;
-    if (budget->pressure == URGENT && !holding->is_refused)
-        return holding->idle_ticks > SILENT_TICKS;
-    return holding->idle_ticks > STUCK_TICKS || (has_flood && is_fed(session));
+        return footprint->is_refused || footprint->idle_ticks > 1;
+    if (budget->pressure == URGENT && !footprint->is_refused)
+        return footprint->idle_ticks > SILENT_TICKS;
+    return footprint->idle_ticks > STUCK_TICKS ||
+           (has_flood && gets_pushes(session));
 }
 
 /* A single reply may exceed the budget, as that of a write does. Closing its
@@ -228,8 +229,9 @@ is_stuck(const struct budget *budget, const struct session *session,
 static bool
 is_lone_reader(const struct budget *budget, const struct session *session)
 {
-    return !is_fed(session) && session->holding.idle_ticks <= STUCK_TICKS &&
-           holding_bytes(session) > budget->total_bytes / 2;
+    return !gets_pushes(session) &&
+           session->footprint.idle_ticks <= STUCK_TICKS &&
+           footprint_bytes(session) > budget->total_bytes / 2;
 }
 
 static struct session *
@@ -243,13 +245,13 @@ find_victim(struct worker *worker, uint64_t most)
         min_u64(BUFFER_BUDGET_FROM, most / 2 / (budget->holder_count + 1));
     struct session *victim = NULL;
     uint64_t worst = 0;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &budget->holders) {
+    DLIST_FOR(link, &budget->holders) {
         struct session *session = HOLDER(link);
         uint64_t bytes = blamed_bytes(session);
         uint64_t score =
-            bytes * (1 + min_u64(session->holding.idle_ticks, STUCK_TICKS));
+            bytes * (1 + min_u64(session->footprint.idle_ticks, STUCK_TICKS));
 
         if (bytes < much || score <= worst || session == oldest ||
             (session->client.flags & (CLIENT_NO_EVICT | CLIENT_KILLED)) ||
@@ -266,7 +268,7 @@ static void
 evict(struct worker *worker, struct session *session)
 {
     unlist(budget_of(worker), session);
-    holding_evict(session, worker_env(worker));
+    footprint_evict(session, worker_env(worker));
     worker_wake(worker, session);
 }
 
@@ -283,7 +285,7 @@ reclaim(struct worker *worker, enum pressure from)
         struct session *victim = find_victim(worker, most);
 
         if (victim == NULL) return;
-        closing += holding_input_bytes(victim);
+        closing += footprint_input_bytes(victim);
         evict(worker, victim);
         look(worker);
     }
@@ -297,14 +299,14 @@ client_budget_note(struct cmd_env *env, struct client *client, bool has_grown)
     struct session *session = session_of(client);
 
     if (client->flags & CLIENT_KILLED) return;
-    if (holding_bytes(session) >= HOLDING_LEAST) list(budget, session);
+    if (footprint_bytes(session) >= FOOTPRINT_LEAST) list(budget, session);
     if (has_moved(env, budget->own_bytes, buffer_budget_of_worker(env))) {
         look(worker);
         if (has_grown) reclaim(worker, URGENT);
     }
     /* A message to many subscribers is copied before any socket is tried. */
     if (budget->pressure == CRITICAL && has_grown &&
-        session->holding.is_listed && is_fed(session) &&
+        session->footprint.is_listed && gets_pushes(session) &&
         !(client->flags & CLIENT_NO_EVICT))
         evict(worker, session);
 }
@@ -319,17 +321,17 @@ poll_soon(struct worker *worker)
 
 static void
 begin_wait(struct worker *worker, struct session *session,
-           enum holding_wait wait)
+           enum footprint_wait wait)
 {
     struct budget *budget = budget_of(worker);
 
     end_wait(session);
     list(budget, session);
-    session->holding.wait = (uint8_t)wait;
-    chain_append(wait == HOLDING_AWAITS_START ? &budget->starters
-                                              : &budget->waiters,
-                 &session->holding.in_waiters);
-    if (wait != HOLDING_AWAITS_INPUT) session_pause_at(session, 0);
+    session->footprint.wait = (uint8_t)wait;
+    dlist_append(wait == FOOTPRINT_AWAITS_START ? &budget->starters
+                                                : &budget->waiters,
+                 &session->footprint.in_waiters);
+    if (wait != FOOTPRINT_AWAITS_INPUT) session_pause_at(session, 0);
     metric_add(&worker_env(worker)->metrics.client_budget_pauses, 1);
     poll_soon(worker);
 }
@@ -355,7 +357,7 @@ static bool
 may_grow(struct budget *budget, struct session *session)
 {
     if (is_exempt(budget, session)) return true;
-    if (budget->favoured != NULL || !chain_is_empty(&budget->waiters))
+    if (budget->favoured != NULL || !dlist_is_empty(&budget->waiters))
         return false;
     favour(budget, session);
     return true;
@@ -370,11 +372,11 @@ serve_waiters(struct worker *worker)
                          ? 1 + (most - budget->total_bytes) / STEP_BYTES
                          : 0;
 
-    if (budget->favoured == NULL && !chain_is_empty(&budget->waiters)) {
+    if (budget->favoured == NULL && !dlist_is_empty(&budget->waiters)) {
         favour(budget, WAITER(budget->waiters.next));
         release(worker, budget->favoured);
     }
-    for (; count > 0 && !chain_is_empty(&budget->waiters); count--)
+    for (; count > 0 && !dlist_is_empty(&budget->waiters); count--)
         release(worker, WAITER(budget->waiters.next));
 }
 
@@ -386,7 +388,7 @@ client_budget_admits_reply(struct cmd_env *env, struct client *client)
     struct session *session = session_of(client);
 
     if (may_grow(budget, session)) return true;
-    begin_wait(worker, session, HOLDING_AWAITS_REPLY);
+    begin_wait(worker, session, FOOTPRINT_AWAITS_REPLY);
     return false;
 }
 
@@ -395,7 +397,7 @@ client_budget_allows_room(struct worker *worker, struct session *session,
                           size_t *room)
 {
     if (session->direct_set != NULL ||
-        (session->holding.is_listed && is_exempt(budget_of(worker), session)))
+        (session->footprint.is_listed && is_exempt(budget_of(worker), session)))
         return true;
     *room = min_u64(*room, TIGHT_RECEIVE_BYTES);
     return false;
@@ -407,12 +409,12 @@ has_space_to_start(struct worker *worker)
 {
     const struct cmd_env *env = worker_env(worker);
     uint64_t bytes = 0;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &budget_of(worker)->holders) {
+    DLIST_FOR(link, &budget_of(worker)->holders) {
         const struct session *session = HOLDER(link);
 
-        if (session->holding.runs_large && !session->has_more)
+        if (session->footprint.runs_large && !session->has_more)
             bytes += session->client.op_bytes;
     }
     return bytes < env->limits.clients_bytes / RUNNING_SHARE /
@@ -426,13 +428,13 @@ client_budget_admits_request(struct cmd_env *env, struct client *client)
     struct budget *budget = budget_of(worker);
     struct session *session = session_of(client);
 
-    if (!session->holding.may_start &&
-        !(chain_is_empty(&budget->starters) && has_space_to_start(worker))) {
-        begin_wait(worker, session, HOLDING_AWAITS_START);
+    if (!session->footprint.may_start &&
+        !(dlist_is_empty(&budget->starters) && has_space_to_start(worker))) {
+        begin_wait(worker, session, FOOTPRINT_AWAITS_START);
         return false;
     }
     list(budget, session);
-    session->holding.runs_large = true;
+    session->footprint.runs_large = true;
     return true;
 }
 
@@ -442,10 +444,10 @@ serve_starter(struct worker *worker)
     struct budget *budget = budget_of(worker);
     struct session *session;
 
-    if (chain_is_empty(&budget->starters) || !has_space_to_start(worker))
+    if (dlist_is_empty(&budget->starters) || !has_space_to_start(worker))
         return;
     session = WAITER(budget->starters.next);
-    session->holding.may_start = session->holding.runs_large = true;
+    session->footprint.may_start = session->footprint.runs_large = true;
     release(worker, session);
 }
 
@@ -464,10 +466,10 @@ throttle(struct worker *worker, struct session *session)
     struct budget *budget = budget_of(worker);
     const struct client *client = &session->client;
     uint64_t much =
-        budget->pressure >= URGENT ? HOLDING_LEAST : BUFFER_BUDGET_FROM;
+        budget->pressure >= URGENT ? FOOTPRINT_LEAST : BUFFER_BUDGET_FROM;
     size_t pause = SESSION_OUT_PAUSE;
 
-    if (session->holding.wait > HOLDING_AWAITS_INPUT) return;
+    if (session->footprint.wait > FOOTPRINT_AWAITS_INPUT) return;
     if (budget->pressure != EASY) {
         /* A direct SET has all of its memory already. A blocked client could
          * not use its turn, so only the pause limits its input. */
@@ -477,9 +479,9 @@ throttle(struct worker *worker, struct session *session)
         uint64_t expected =
             client->op_bytes + client->op_count * client->op_largest;
 
-        if (wants_input && session->holding.wait == HOLDING_GOES_ON &&
+        if (wants_input && session->footprint.wait == FOOTPRINT_GOES_ON &&
             session_may_read(session) && !may_grow(budget, session))
-            begin_wait(worker, session, HOLDING_AWAITS_INPUT);
+            begin_wait(worker, session, FOOTPRINT_AWAITS_INPUT);
         if (!wants_input || session == oldest_sender(budget)) end_wait(session);
         pause = client->ops != NULL && expected >= much ? 0 : much;
     }
@@ -490,21 +492,21 @@ void
 client_budget_update(struct worker *worker, struct session *session)
 {
     struct budget *budget = budget_of(worker);
-    struct holding *holding = &session->holding;
+    struct footprint *footprint = &session->footprint;
     bool was_favoured = budget->favoured == session;
 
     if (session->client.flags & CLIENT_KILLED) return;
-    holding->may_start = false;
+    footprint->may_start = false;
     if (session->client.op_bytes <= CONTAINER_LARGE)
-        holding->runs_large = false;
+        footprint->runs_large = false;
     if (was_favoured && has_used_favour(budget, session))
         budget->favoured = NULL;
-    if (holding->wait > HOLDING_AWAITS_INPUT ||
-        max_u64(holding_bytes(session), input_bytes(session)) >=
-            HOLDING_LEAST) {
+    if (footprint->wait > FOOTPRINT_AWAITS_INPUT ||
+        max_u64(footprint_bytes(session), input_bytes(session)) >=
+            FOOTPRINT_LEAST) {
         list(budget, session);
-        holding->is_refused =
-            session->out.used > 0 && session->hold == HOLD_NONE;
+        footprint->is_refused =
+            session->out.used > 0 && session->delay == DELAY_NONE;
         throttle(worker, session);
     } else if (budget->favoured != session || !session->is_stalled) {
         unlist(budget, session);
@@ -518,7 +520,7 @@ report_close(struct worker *worker, const struct session *session)
 {
     struct close_log *log =
         node_state(worker_node(worker), SERVICE_CLIENT_BUDGET);
-    _Atomic int64_t *due = &log->due_ms[session->holding.close];
+    _Atomic int64_t *due = &log->due_ms[session->footprint.close];
     int64_t now_ms = worker_env(worker)->now_ms, due_ms = atomic_load(due);
     const struct client *client = &session->client;
 
@@ -531,7 +533,7 @@ report_close(struct worker *worker, const struct session *session)
              "(logged at most once in %d seconds)",
              client->id, client->address,
              client->name != NULL ? client->name : "",
-             session->holding.close == HOLDING_OVER_LIMIT
+             session->footprint.close == FOOTPRINT_OVER_LIMIT
                  ? "its unread output exceeded client-output-buffer-limit"
                  : "it was slow and held much while maxmemory-clients or the "
                    "node's memory was used up",
@@ -541,7 +543,7 @@ report_close(struct worker *worker, const struct session *session)
 void
 client_budget_forget(struct worker *worker, struct session *session)
 {
-    if (session->holding.close != HOLDING_NOT_CLOSED)
+    if (session->footprint.close != FOOTPRINT_NOT_CLOSED)
         report_close(worker, session);
     unlist(budget_of(worker), session);
 }
@@ -555,26 +557,26 @@ start(struct node *node, const struct node_config *config)
     for (uint32_t i = 0; i < node_worker_count(node); i++) {
         struct budget *budget = budget_of(node_worker(node, i));
 
-        chain_init(&budget->holders);
-        chain_init(&budget->waiters);
-        chain_init(&budget->starters);
+        dlist_init(&budget->holders);
+        dlist_init(&budget->waiters);
+        dlist_init(&budget->starters);
     }
 }
 
 static void
 note_progress(struct session *session, int64_t now_ms)
 {
-    struct holding *holding = &session->holding;
+    struct footprint *footprint = &session->footprint;
     uint64_t moved = session->client.net_in + session->client.net_out;
 
-    if (holding->wait != HOLDING_GOES_ON && !holding->is_refused)
+    if (footprint->wait != FOOTPRINT_GOES_ON && !footprint->is_refused)
         session->client.last_ms = now_ms; /* not idle, for `timeout` */
-    if (moved - holding->moved_bytes >= PROGRESS_BYTES ||
+    if (moved - footprint->moved_bytes >= PROGRESS_BYTES ||
         blamed_bytes(session) == 0) {
-        holding->moved_bytes = moved;
-        holding->idle_ticks = 0;
-    } else if (holding->idle_ticks < UINT32_MAX) {
-        holding->idle_ticks++;
+        footprint->moved_bytes = moved;
+        footprint->idle_ticks = 0;
+    } else if (footprint->idle_ticks < UINT32_MAX) {
+        footprint->idle_ticks++;
     }
 }
 
@@ -585,7 +587,7 @@ static bool
 wastes_favour(const struct budget *budget, const struct session *session)
 {
     return (session->client.flags & CLIENT_WAITING) || session->is_paused ||
-           session->holding.idle_ticks >
+           session->footprint.idle_ticks >
                (budget->pressure <= TIGHT ? 1 : STUCK_TICKS);
 }
 
@@ -593,21 +595,21 @@ static void
 tick(struct worker *worker)
 {
     struct budget *budget = budget_of(worker);
-    struct chain *link;
+    struct dlist *link;
 
     look(worker);
-    CHAIN_FOR(link, &budget->holders) {
+    DLIST_FOR(link, &budget->holders) {
         struct session *session = HOLDER(link);
         size_t pause = session->out_pause;
-        uint8_t wait = session->holding.wait;
+        uint8_t wait = session->footprint.wait;
 
         note_progress(session, worker_env(worker)->now_ms);
         throttle(worker, session);
-        session->holding.retries_send = budget->pressure != EASY &&
-                                        session->holding.is_refused &&
-                                        session->holding.idle_ticks > 0;
-        if (pause != session->out_pause || wait != session->holding.wait ||
-            session->holding.retries_send)
+        session->footprint.retries_send = budget->pressure != EASY &&
+                                          session->footprint.is_refused &&
+                                          session->footprint.idle_ticks > 0;
+        if (pause != session->out_pause || wait != session->footprint.wait ||
+            session->footprint.retries_send)
             worker_wake(worker, session);
     }
     reclaim(worker, TIGHT);
@@ -622,7 +624,7 @@ step(struct worker *worker)
     struct budget *budget = budget_of(worker);
     const struct cmd_env *env = worker_env(worker);
 
-    if (chain_is_empty(&budget->waiters) && chain_is_empty(&budget->starters))
+    if (dlist_is_empty(&budget->waiters) && dlist_is_empty(&budget->starters))
         return false;
     if (budget->served_ms != env->now_ms) {
         budget->served_ms = env->now_ms;

@@ -2,8 +2,8 @@
  * client_budget.h - keep all clients' memory within maxmemory-clients.
  *
  * It covers partial requests, MULTI's queues, commands under way in the ring,
- * unread replies and pushes. A client that holds less than HOLDING_LEAST never
- * waits for it, and is never closed.
+ * unread replies and pushes. A client that holds less than FOOTPRINT_LEAST
+ * never waits for it, and is never closed.
  *
  *     state      when                    what happens
  *     tight      the budget is used up   Large requests are not read, and large

@@ -77,8 +77,8 @@ begin(struct session *session, struct cmd_env *env)
     session->direct_set = mem_must(sizeof(set));
     *session->direct_set = set;
     metric_add(&env->metrics.client_buffers_bytes, size);
-    session->holding.direct_bytes = size;
-    holding_count(session, env);
+    session->footprint.direct_bytes = size;
+    footprint_count(session, env);
 }
 
 char *
@@ -178,7 +178,7 @@ direct_set_end(struct session *session, struct cmd_env *env)
         large_values_unpin(env->shared->store, set->offer.object);
     mem_free(set);
     session->direct_set = NULL;
-    session->holding.direct_bytes = 0;
+    session->footprint.direct_bytes = 0;
     session->supplied_bytes = 0;
     session->was_direct = true;
 }

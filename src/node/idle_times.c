@@ -86,7 +86,7 @@ post(struct worker *worker, uint32_t node, struct buf letter)
 /* ---- commands ---- */
 
 bool
-idle_times_hold_back(const struct worker *worker)
+idle_times_postpone(const struct worker *worker)
 {
     const struct idle_times *times = state_of(worker_node(worker));
 
@@ -103,7 +103,7 @@ suspend_script(struct worker *worker, struct cmd_call *call)
     do {
         turns = worker_turns(worker);
     } while (nested_wait(call) == NESTED_DONE &&
-             turns != worker_turns(worker) && idle_times_hold_back(worker));
+             turns != worker_turns(worker) && idle_times_postpone(worker));
 }
 
 bool
@@ -117,7 +117,7 @@ idle_times_await(struct cmd_call *call)
     if (atomic_exchange(until_ms, now_ms + DEMAND_MS) <= now_ms)
         (void)post(worker, mail_own_node(worker),
                    begin_letter(worker, NOTICE, 0));
-    if (!idle_times_hold_back(worker)) return false;
+    if (!idle_times_postpone(worker)) return false;
     if (call->nest != NULL) {
         suspend_script(worker, call);
         return false;

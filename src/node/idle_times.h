@@ -31,7 +31,7 @@
 /* See await_key_use in struct cmd_host. */
 bool idle_times_await(struct cmd_call *call);
 /* Return true while postponed commands must go on waiting. */
-bool idle_times_hold_back(const struct worker *worker);
+bool idle_times_postpone(const struct worker *worker);
 
 extern const struct service idle_times_service;
 

@@ -185,19 +185,19 @@ inside_resume(struct worker *worker)
 
 /* Here and not in log.c, since messages.c needs it, and log.c calls that. */
 void
-hold_forget(struct worker *worker, struct session *session)
+delay_forget(struct worker *worker, struct session *session)
 {
-    if (session->hold != HOLD_WAITING) return;
-    if (session->held_prev != NULL) {
-        session->held_prev->held_next = session->held_next;
+    if (session->delay != DELAY_WAITING) return;
+    if (session->delayed_prev != NULL) {
+        session->delayed_prev->delayed_next = session->delayed_next;
     } else {
-        worker->held = session->held_next;
+        worker->delayed = session->delayed_next;
     }
-    if (session->held_next != NULL) {
-        session->held_next->held_prev = session->held_prev;
+    if (session->delayed_next != NULL) {
+        session->delayed_next->delayed_prev = session->delayed_prev;
     } else {
-        worker->held_end = session->held_prev;
+        worker->delayed_end = session->delayed_prev;
     }
-    atomic_fetch_sub(&worker->held_count, 1);
-    session->hold = HOLD_OVER;
+    atomic_fetch_sub(&worker->delayed_count, 1);
+    session->delay = DELAY_OVER;
 }

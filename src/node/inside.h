@@ -88,13 +88,13 @@ struct worker {
     int64_t reclaim_ms;    /* likewise: when flushed keys are freed next, */
     bool was_busy; /* and whether a turn has had an event since the last time */
     struct log *strict_log; /* of this turn: replies wait for it; or NULL */
-    struct session *held, *held_end; /* those that do */
-    _Atomic uint32_t held_count;     /* read by the log's thread */
-    _Atomic bool waits_for_log;      /* likewise: other nodes wait for it */
-    _Atomic bool is_told;            /* a MESSAGE_SYNCED is on its way */
-    uint64_t synced_seen;            /* before others' waits were looked at */
-    bool has_lost_log;               /* log_has_lost() as this turn began */
-    bool has_ended_turn;             /* the log's thread was asked to look */
+    struct session *delayed, *delayed_end; /* those that do */
+    _Atomic uint32_t delayed_count;        /* read by the log's thread */
+    _Atomic bool waits_for_log; /* likewise: other nodes wait for it */
+    _Atomic bool is_told;       /* a MESSAGE_SYNCED is on its way */
+    uint64_t synced_seen;       /* before others' waits were looked at */
+    bool has_lost_log;          /* log_has_lost() as this turn began */
+    bool has_ended_turn;        /* the log's thread was asked to look */
     struct intake intake;
     struct messages messages;
     struct service_time times[64]; /* by row of services.c */
@@ -133,10 +133,10 @@ void flush_end(struct worker *worker);      /* the loop has ended */
 
 /* log.c */
 /* True: the session's output stays where it is for now. */
-bool hold_output(struct worker *worker, struct session *session);
-void hold_sent(struct session *session);
-void hold_forget(struct worker *worker, struct session *session);
-void hold_release(struct worker *worker);
+bool delay_output(struct worker *worker, struct session *session);
+void delay_sent(struct session *session);
+void delay_forget(struct worker *worker, struct session *session);
+void delay_release(struct worker *worker);
 void log_turn(struct worker *worker);
 void log_turn_end(struct worker *worker);
 int64_t log_deadline_ms(const struct worker *worker);

@@ -74,11 +74,11 @@ minority_update(struct worker *worker, struct outage *outage, int64_t wait_ms)
                   (struct outage_news){.lacks_quorum = is_minority,
                                        .wait_ms = wait_ms,
                                        .now_ms = worker_env(worker)->now_ms});
-    /* A worker that has just seen holds_clients must not refuse at the end. */
+    /* A worker that has just seen stops_clients must not refuse at the end. */
     view->awaits_others = outage->is_waiting || !is_minority;
     view->is_minority = is_minority;
     /* One owner is no quorum, so its commands wait and fail as they are. */
-    view->holds_clients = is_minority && half.ring.on_side > 1;
+    view->stops_clients = is_minority && half.ring.on_side > 1;
 }
 
 bool

@@ -23,7 +23,7 @@
 #include "redis/command/command.h"
 #include "redis/command/splices.h"
 #include "redis/resp/parse.h"
-#include "session/holding.h"
+#include "session/footprint.h"
 
 enum {
     SESSION_BATCH_MAX = 64,            /* commands parsed ahead */
@@ -42,11 +42,11 @@ enum {
 };
 
 /* With `appendfsync always` replies wait until what they show is on disk. */
-enum session_hold {
-    HOLD_NONE,
-    HOLD_WAITING, /* nothing is sent, nothing runs */
-    HOLD_ARRIVAL, /* likewise, until other nodes have the client's messages */
-    HOLD_OVER,    /* what waited is to be sent first */
+enum session_delay {
+    DELAY_NONE,
+    DELAY_WAITING, /* nothing is sent, nothing runs */
+    DELAY_ARRIVAL, /* likewise, until other nodes have the client's messages */
+    DELAY_OVER,    /* what waited is to be sent first */
 };
 
 struct session {
@@ -62,7 +62,7 @@ struct session {
     size_t out_pause;   /* unsent bytes that stop commands */
     size_t out_largest; /* the largest reply since out was empty */
     int64_t out_soft_since_ms; /* over the soft limit since; 0: not */
-    struct buf held;           /* what a WAITING command has already replied */
+    struct buf early_replies;  /* what a WAITING command has already replied */
     size_t pushed_behind;    /* bytes of pushes behind its commands in flight */
     struct blocked *blocked; /* its WAITING command; blocked/ owns it */
     uint64_t backlog_hash;   /* of a key; see blocked/backlog.h */
@@ -78,15 +78,15 @@ struct session {
                       * the client closes */
     bool is_behind;  /* its next command waits for those under way */
     bool is_monitor; /* counted as a monitor by its worker */
-    bool is_in_backlog;  /* in the worker's list of those that want more */
-    uint32_t fetches;    /* values that are being read from disk for it */
-    uint8_t fetch_tries; /* of its next command, in vain so far */
-    bool waits_for_save; /* SAVE: its reply comes when that has ended */
-    bool waits_for_stop; /* SHUTDOWN: waits, but gets no reply */
-    bool is_unsynced;    /* `out` has got replies that may have to wait */
-    uint8_t replconf;    /* options for SYNC; see backup/rdb_sync.c */
-    uint8_t hold;        /* enum session_hold */
-    uint64_t held_until; /* log_synced() */
+    bool is_in_backlog;     /* in the worker's list of those that want more */
+    uint32_t fetches;       /* values that are being read from disk for it */
+    uint8_t fetch_tries;    /* of its next command, in vain so far */
+    bool waits_for_save;    /* SAVE: its reply comes when that has ended */
+    bool waits_for_stop;    /* SHUTDOWN: waits, but gets no reply */
+    bool is_unsynced;       /* `out` has got replies that may have to wait */
+    uint8_t replconf;       /* options for SYNC; see backup/rdb_sync.c */
+    uint8_t delay;          /* enum session_delay */
+    uint64_t delayed_until; /* log_synced() */
 
     struct splices splices; /* values that are sent between the bytes of out */
     struct upload *upload;  /* node/intake.c owns it; may be NULL */
@@ -95,7 +95,7 @@ struct session {
     struct direct_set *direct_set; /* node/direct_set.c owns it; may be NULL */
     size_t supplied_bytes; /* of the next command, that are not in `query` */
 
-    struct holding holding;
+    struct footprint footprint;
 
     uint64_t sync_position; /* that WAITAOF waits for */
     int64_t sync_until_ms;  /* its deadline; 0: it does not wait */
@@ -103,7 +103,8 @@ struct session {
     void *loop_data;             /* the loop's own: descriptor, lists */
     struct session *next, *prev; /* the worker's list of sessions */
     struct session *backlog_next, *backlog_prev;
-    struct session *held_next, *held_prev; /* in the order of held_until */
+    struct session *delayed_next,
+        *delayed_prev; /* in the order of delayed_until */
 };
 
 void session_init(struct session *session, struct cmd_env *env);
@@ -171,7 +172,8 @@ session_out_limit(const struct session *session, const struct cmd_env *env)
 
 /* One value less is being read for it; true: that was the last. */
 bool session_fetched(struct session *session);
-/* Send the first bytes of `held`, though the client goes on waiting. */
+/* Send the first bytes of `early_replies`, though the client goes on waiting.
+ */
 void session_release(struct session *session, struct cmd_env *env, size_t size);
 /* An unfinished command (CLIENT_WAITING) is done: `text` is its reply. */
 void session_finish(struct session *session, struct cmd_env *env,

@@ -26,11 +26,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     stop_permit_tick(&permit, 0, true);
     stop_permit_ask(&permit, 2, peers, 0);
     while (size - at >= 2 && data[at + 1] <= size - at - 2) {
-        bool was_held = permit.state == PERMIT_HELD;
+        bool has_waited = permit.state == PERMIT_HELD;
 
         (void)stop_permit_receive(&permit, data[at],
                                   bytes_of(data + at + 2, data[at + 1]));
-        ASSERT(was_held == (permit.state == PERMIT_HELD));
+        ASSERT(has_waited == (permit.state == PERMIT_HELD));
         if (permit.state == PERMIT_ANSWERED)
             ASSERT(stop_permit_decide(&permit, permit.round, true, 1));
         at += 2 + (size_t)data[at + 1];

@@ -4,7 +4,7 @@
  */
 #define SETS 3
 
-bool held[SETS], was_held[SETS], flushed[SETS];
+bool held[SETS], has_waited[SETS], flushed[SETS];
 bool outcome, sent_decide, sent_release;
 
 #define hides(s) (held[s] || flushed[s])
@@ -12,7 +12,7 @@ bool outcome, sent_decide, sent_release;
 #ifdef HOLD_ALL_AT_ONCE
 #define sent_hold(s) true
 #else
-#define sent_hold(s) (s == 0 || was_held[0])
+#define sent_hold(s) (s == 0 || has_waited[0])
 #endif
 #ifdef DECIDE_WITHOUT_HOLD
 #define may_decide true
@@ -32,7 +32,7 @@ active [SETS] proctype set()
 
 end:
     do
-    :: atomic { sent_hold(s) && !was_held[s] -> held[s] = 1; was_held[s] = 1 }
+    :: atomic { sent_hold(s) && !has_waited[s] -> held[s] = 1; has_waited[s] = 1 }
     :: atomic { s == 0 && sent_decide && !flushed[0] && may_decide ->
                 flushed[0] = 1; outcome = 1; held[0] = 0 }
     /* ASK; a FINISH of the coordinator is like a yes */
@@ -48,7 +48,7 @@ end:
 active proctype coordinator()
 {
     if
-    :: was_held[0] && was_held[1] && was_held[2] -> sent_decide = 1
+    :: has_waited[0] && has_waited[1] && has_waited[2] -> sent_decide = 1
     :: sent_release = 1
     fi
 }

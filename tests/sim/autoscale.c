@@ -201,7 +201,7 @@ run_second(void)
 
         if (!world.nodes[i].is_up || world.nodes[i].role == SCALE_REMOVED)
             continue;
-        if (scaler->running_hook != SCALE_HOLD && !world.hook_hangs)
+        if (scaler->running_hook != SCALE_STAY && !world.hook_hangs)
             autoscale_hook_ended(scaler, world.hook_error);
         world.view.self = i + 1;
         autoscale_step(scaler, &world.view, bytes_str(world.task));

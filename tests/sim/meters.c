@@ -88,9 +88,9 @@ sim_meters_resident_bytes(const struct sim_meters *meters, uint32_t node)
     uint64_t bytes = PROGRAM_BYTES + (uint64_t)store_data_bytes(store) +
                      heap_idle_bytes(store->heap) +
                      heap_released_bytes(store->heap);
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &shared->hub->peers)
+    DLIST_FOR(link, &shared->hub->peers)
         bytes += feed_backlog(&PEER_OF(link)->feed);
     return bytes;
 }

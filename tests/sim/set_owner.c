@@ -32,7 +32,7 @@ on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 
     if (world_is_distant(world, node->id, to))
         world->totals.distant_bytes += body.size;
-    else if (body.size > 0 && rset_held_tenure(node->set) == 0)
+    else if (body.size > 0 && rset_own_tenure(node->set) == 0)
         world->totals.fed_messages += !rset_is_repairing(node->set);
     buf_must_add(&message, head.data, head.size);
     buf_must_add(&message, body.data, body.size);
@@ -122,7 +122,7 @@ on_begin_repair(void *context, uint32_t follower)
 
     node->uncompared[follower] = (1U << KEYS) - 1;
     node->world->totals.repairs++;
-    node->world->totals.fed_repairs += rset_held_tenure(node->set) == 0;
+    node->world->totals.fed_repairs += rset_own_tenure(node->set) == 0;
 }
 
 /* The primary sends one key's version. The follower sends the keys it wants. */

@@ -505,7 +505,7 @@ after_turn(struct sim *sim, struct sim_conn *conn, struct worker *worker)
     bool has_output = worker_output(worker, session, (struct bytes[2]){{0}});
 
     if ((session->client.flags & CLIENT_KILLED) ||
-        (session->is_closing && !has_output && session->hold == HOLD_NONE)) {
+        (session->is_closing && !has_output && session->delay == DELAY_NONE)) {
         close_conn(sim, conn);
         tell_closed(sim, conn);
         return;

@@ -222,7 +222,7 @@ by_seed(void *context, uint32_t node, uint32_t worker)
 {
     struct threads *threads = context;
     struct rng *rng = &threads->rng;
-    bool is_executing = lock_order.sets == SETS_HOLD_EXECUTING;
+    bool is_executing = lock_order.sets == SETS_MODE_EXECUTING;
     int64_t ms, now_ms = threads->sim->now_ms;
 
     (void)worker;
@@ -403,7 +403,7 @@ threads_enter(struct sim *sim, uint32_t node, uint32_t worker)
 void
 threads_leave(struct sim *sim)
 {
-    ASSERT(lock_order.sets == SETS_HOLD_NONE);
+    ASSERT(lock_order.sets == SETS_MODE_NONE);
     if (sim->threads != NULL) sim->threads->running = NULL;
 }
 

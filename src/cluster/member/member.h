@@ -135,7 +135,7 @@ struct member_view {
 /* Return a rank that is lower for the member that joined earlier. Numbers alone
  * do not tell, because they are reused. */
 static inline uint32_t
-member_rank(uint32_t era, uint32_t number)
+member_seniority(uint32_t era, uint32_t number)
 {
     return era * RING_NUMBERS + number;
 }
@@ -291,7 +291,7 @@ bool members_knows(const struct members *members, const struct node_id *id,
                    const struct node_life *life);
 
 /* While this is on, a new node claims no number, and so does not join. */
-void members_hold_claim(struct members *members, bool is_held);
+void members_pause_claim(struct members *members, bool is_paused);
 
 /* Own facts. */
 void members_set_phase(struct members *members, enum member_phase phase);

@@ -56,7 +56,7 @@ struct ring_view {
     /* By default, a node that reaches under half of the owners serves no sloppy
      * key. node/minority.c sets these, and coord/minority.h applies them. */
     _Atomic bool is_minority;
-    _Atomic bool holds_clients; /* and only that rule stops their commands */
+    _Atomic bool stops_clients; /* and only that rule stops their commands */
     _Atomic bool awaits_others; /* sloppy-after-ms has yet to pass */
     /* For coord/queue/disconnect.h. Unlike is_unavailable, the first one covers
      * every prefix, and is not set while a node only waits for its peers. */

@@ -29,8 +29,8 @@ recovery_request(const struct members *members,
         if (view.health != MEMBER_UP) {
             if (request->node_count == TOPOLOGY_NODES_MAX) return false;
             request->nodes[request->node_count++] = (uint16_t)view.number;
-        } else if (member_rank(view.era, view.number) <
-                   member_rank(self.era, self.number)) {
+        } else if (member_seniority(view.era, view.number) <
+                   member_seniority(self.era, self.number)) {
             return false;
         }
     }

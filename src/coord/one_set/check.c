@@ -20,7 +20,7 @@ plan_of(const struct execution *exec, const struct local_set *local)
     return quorum_in_set(exec->coord->view, exec->quorum, local->set,
                          op->touched_count > 0 ? op->touched->slot
                                                : local->slots[0],
-                         rset_held_tenure(local->log) != 0);
+                         rset_own_tenure(local->log) != 0);
 }
 
 /* ---- Verdicts ---- */
@@ -62,7 +62,7 @@ op_check_verdict(const struct coord *coord, const struct op *op,
 {
     const struct op_set *set = &op->set;
 
-    if (set->stage == STAGE_HELD) {
+    if (set->stage == STAGE_DELAYED) {
         ASSERT_RULE(10, verdict == SET_DONE);
         return;
     }
@@ -83,11 +83,11 @@ op_check_verdict(const struct coord *coord, const struct op *op,
 void
 op_check_finish(const struct op *op)
 {
-    ASSERT_RULE(10, op->set.stage != STAGE_HELD);
+    ASSERT_RULE(10, op->set.stage != STAGE_DELAYED);
 }
 
 void
-op_check_hold_ends(const struct local_set *local, uint64_t index)
+op_check_delay_ends(const struct local_set *local, uint64_t index)
 {
     struct rset_info info = rset_info(local->log);
 
@@ -156,7 +156,7 @@ op_check_round(const struct execution *exec, const struct local_set *local)
 {
     const struct op_set *set = &exec->op->set;
     uint32_t answers = set->read.copies + (set->direct.tenure != 0);
-    bool is_primary = rset_held_tenure(local->log) != 0;
+    bool is_primary = rset_own_tenure(local->log) != 0;
 
     ASSERT_RULE(12, local->set->away == 0 || set->direct.tenure == 0);
     if (exec->is_leased) {
@@ -165,7 +165,7 @@ op_check_round(const struct execution *exec, const struct local_set *local)
                plan_of(exec, local).is_current) {
         ASSERT_RULE(5, answers >= ring_set_overlap(local->set) ||
                            (is_primary && answers >= local->set->quorum &&
-                            set->tenure == rset_held_tenure(local->log)));
+                            set->tenure == rset_own_tenure(local->log)));
     }
 }
 

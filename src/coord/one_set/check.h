@@ -21,7 +21,7 @@ void op_check_attempt(const struct op *op);
 
 void op_check_write(const struct execution *exec);
 /* A reply stops waiting for this copy, which is not late. */
-void op_check_hold_ends(const struct local_set *local, uint64_t index);
+void op_check_delay_ends(const struct local_set *local, uint64_t index);
 void op_check_round(const struct execution *exec,
                     const struct local_set *local);
 void op_check_look_up(const struct execution *exec, bool is_local);

@@ -8,7 +8,7 @@
 #include "storage/store/reclaim.h"
 #include "storage/txn/branch_format.h"
 
-/* The transaction's own hold has the lock on all keys. */
+/* The transaction's own lock already covers all keys. */
 enum { INNER_LOCK_HASH = FLUSH_LOCK_HASH + 1 };
 
 static void
@@ -56,12 +56,12 @@ flush_step_read(struct bytes encoded, struct flush_step *step)
 }
 
 bool
-flush_step_ends_hold(const struct cmd_call *call)
+flush_step_unlocks(const struct cmd_call *call)
 {
     struct flush_step step;
 
     return flush_is_step(call) && flush_step_read(call->args[1], &step) &&
-           step.phase > FLUSH_HOLD;
+           step.phase > FLUSH_LOCK;
 }
 
 uint64_t
@@ -77,12 +77,12 @@ flush_step_id(const struct cmd_call *call)
 bool
 flush_step_adds_data(const struct cmd_call *call)
 {
-    return !flush_step_ends_hold(call) && !hold_id_is_hold(flush_step_id(call));
+    return !flush_step_unlocks(call) && !lock_id_is_outer(flush_step_id(call));
 }
 
-/* No transaction may prepare in a held set, whatever its database. */
+/* No transaction may prepare in a locked set, whatever its database. */
 bool
-flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
+flush_lock_delays(const struct ledger_record *lock, const struct cmd_call *call)
 {
     struct flush_step step;
     uint32_t count;
@@ -90,7 +90,7 @@ flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
 
     if (count == 0 || call->lease_owner != 0 ||
         call->spec->route == CMD_ROUTE_COMMIT ||
-        !flush_step_read(hold->note.commands, &step) || step.db < 0)
+        !flush_step_read(lock->note.commands, &step) || step.db < 0)
         return true;
     for (uint32_t i = 0; i < count; i++) {
         if (keys[i].db == step.db) return true;
@@ -98,47 +98,47 @@ flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
     return false;
 }
 
-/* The floor was minted when the hold began. A wrong clock can only end the hold
+/* The floor was minted when the lock began. A wrong clock can only end the lock
  * early, and its coordinator then starts again. */
 static int64_t
-age_ms_of(const struct coord *coord, const struct ledger_record *hold)
+age_ms_of(const struct coord *coord, const struct ledger_record *lock)
 {
-    int64_t known_ms = coord_now(coord) - hold->since_ms, age_ms;
+    int64_t known_ms = coord_now(coord) - lock->since_ms, age_ms;
     struct flush_step step;
 
-    if (!flush_step_read(hold->note.commands, &step)) return known_ms;
+    if (!flush_step_read(lock->note.commands, &step)) return known_ms;
     age_ms =
         coord_wall(coord) - stamp_wall_ms((struct stamp){(uint64_t)step.floor});
     return age_ms > known_ms ? age_ms : known_ms;
 }
 
-/* A transaction's hold outlasts the prepares in it, so it hides their keys from
+/* A transaction's lock outlasts the prepares in it, so it hides their keys from
  * KEYS too. Its own slow KEYS can keep its coordinator from renewing it. */
 bool
-flush_hold_is_awaited(const struct coord *coord, const struct local_set *local,
-                      const struct ledger_record *hold)
+flush_lock_is_awaited(const struct coord *coord, const struct local_set *local,
+                      const struct ledger_record *lock)
 {
     int64_t now_ms = coord_now(coord), most_ms = 2 * (int64_t)coord->timeout_ms;
     int64_t due_ms =
-        hold->resolve_ms != 0 ? hold->resolve_ms : hold->since_ms + most_ms;
+        lock->resolve_ms != 0 ? lock->resolve_ms : lock->since_ms + most_ms;
 
-    if (!hold_id_is_hold(hold->note.transaction))
-        return age_ms_of(coord, hold) < most_ms;
+    if (!lock_id_is_outer(lock->note.transaction))
+        return age_ms_of(coord, lock) < most_ms;
     return local->ledger.prepares > 1 || now_ms < due_ms ||
            (now_ms < sets_status(local->sets)->busy_ms + coord->timeout_ms &&
             now_ms < due_ms + WAITING_TIMEOUTS_MAX * coord->timeout_ms);
 }
 
 void
-flush_hold_renew(struct sets *sets, uint64_t id, int64_t until_ms)
+flush_lock_renew(struct sets *sets, uint64_t id, int64_t until_ms)
 {
     struct local_set *local;
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at)) != NULL;) {
-        struct ledger_record *hold = ledger_find(&local->ledger, id);
+        struct ledger_record *lock = ledger_find(&local->ledger, id);
 
-        if (hold != NULL && hold->resolve_ms != INT64_MAX)
-            hold->resolve_ms = until_ms;
+        if (lock != NULL && lock->resolve_ms != INT64_MAX)
+            lock->resolve_ms = until_ms;
     }
 }
 
@@ -168,9 +168,9 @@ write_note(const struct execution *exec, const struct flush_step *step,
     struct buf keys = {0}, encoded = {0};
 
     if (step->phase == FLUSH_DECIDE) note.kind = LEDGER_OUTCOME;
-    if (step->phase == FLUSH_HOLD) {
+    if (step->phase == FLUSH_LOCK) {
         ledger_key_write(&keys, note.slot,
-                         hold_id_is_inner(step->id) ? INNER_LOCK_HASH
+                         lock_id_is_inner(step->id) ? INNER_LOCK_HASH
                                                     : FLUSH_LOCK_HASH);
         note.kind = LEDGER_PREPARE;
         note.keys = buf_bytes(&keys);
@@ -187,12 +187,12 @@ static bool
 may_run(const struct execution *exec, const struct flush_step *step)
 {
     const struct local_set *local = exec->local;
-    const struct ledger_record *hold = ledger_find(&local->ledger, step->id);
+    const struct ledger_record *lock = ledger_find(&local->ledger, step->id);
 
-    if (step->phase > FLUSH_HOLD) return hold != NULL && flush_is_record(hold);
-    if (hold_id_is_inner(step->id)) return flush_hold_admits(local, step->id);
+    if (step->phase > FLUSH_LOCK) return lock != NULL && flush_is_record(lock);
+    if (lock_id_is_inner(step->id)) return flush_lock_admits(local, step->id);
     return !transactions_are_draining(local) &&
-           !store_is_holding(exec->coord->store);
+           !store_is_switching(exec->coord->store);
 }
 
 static bool
@@ -200,21 +200,21 @@ run(struct execution *exec, struct bytes encoded, struct flush_step *step,
     struct buf *notes)
 {
     if (!flush_step_read(encoded, step)) return false;
-    /* Recovery may have ended the hold, with or without a flush. */
+    /* Recovery may have ended the lock, with or without a flush. */
     if (!may_run(exec, step))
         return step->phase == FLUSH_FINISH &&
                floor_of(exec, step->db) == step->floor;
     if (step->phase == FLUSH_CHECK) return true;
-    if (hold_id_is_hold(step->id)) {
+    if (lock_id_is_outer(step->id)) {
         /* Recovery ends it after the prepares in it. */
         if (exec->local->ledger.prepares <= 1) write_note(exec, step, notes);
         return true;
     }
-    if (step->phase <= FLUSH_HOLD)
+    if (step->phase <= FLUSH_LOCK)
         step->floor = (int64_t)set_flush_floor(exec->coord, exec->local,
                                                step->db, step->is_sparse)
                           .bits;
-    if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
+    if (step->phase != FLUSH_LOCK && step->phase != FLUSH_RELEASE)
         set_flush_whole(exec->coord, exec->local, step->db, step->is_sparse,
                         (struct stamp){(uint64_t)step->floor});
     if (step->phase != FLUSH_ALONE) write_note(exec, step, notes);
@@ -249,29 +249,29 @@ leads_a_quorum(const struct coord *coord, const struct local_set *local)
  * so no timer deletes any. A primary that is cut off itself cannot tell. */
 static bool
 is_decider_lost(const struct coord *coord, const struct local_set *local,
-                struct ledger_record *hold, struct bytes answer)
+                struct ledger_record *lock, struct bytes answer)
 {
     if (branch_result_is(answer, BRANCH_LOCKED) ||
         !leads_a_quorum(coord, local)) {
-        hold->unanswered_ms = 0;
+        lock->unanswered_ms = 0;
         return false;
     }
-    if (hold->unanswered_ms == 0) hold->unanswered_ms = coord_now(coord);
-    return coord_now(coord) >= hold->unanswered_ms + coord->timeout_ms;
+    if (lock->unanswered_ms == 0) lock->unanswered_ms = coord_now(coord);
+    return coord_now(coord) >= lock->unanswered_ms + coord->timeout_ms;
 }
 
 struct parts *
 flush_step_recover(const struct coord *coord, const struct local_set *local,
-                   struct ledger_record *hold, struct bytes answer)
+                   struct ledger_record *lock, struct bytes answer)
 {
     struct flush_step step;
     struct parts *parts;
 
-    if (!flush_step_read(hold->note.commands, &step)) return NULL;
+    if (!flush_step_read(lock->note.commands, &step)) return NULL;
     if (!branch_result_is(answer, BRANCH_OK) &&
         !branch_result_is(answer, BRANCH_UNKNOWN) &&
-        step.set != ledger_set_at(&hold->note, 0) &&
-        !is_decider_lost(coord, local, hold, answer))
+        step.set != ledger_set_at(&lock->note, 0) &&
+        !is_decider_lost(coord, local, lock, answer))
         return NULL;
     step.phase =
         branch_result_is(answer, BRANCH_OK) ? FLUSH_FINISH : FLUSH_RELEASE;

@@ -9,7 +9,7 @@
 enum {
     UNSENT_MAX = 1 << 20,
     OVERDUE_MS = 250, /* a set in trouble must not hold up the others */
-    HELD_MS = 2,      /* two retries of WAIT_REPLY_SPACE */
+    RESERVED_MS = 2,  /* two retries of WAIT_REPLY_SPACE */
 };
 
 struct large_reply {
@@ -88,16 +88,16 @@ large_reads_must_wait(struct coord *coord, struct op *op,
     bool is_spent =
         reads->replies.used > 0 && count_replies(coord, &reads->replies) >=
                                        buffer_budget_bytes(coord->env);
-    bool is_behind = coord_now(coord) < reads->held_until_ms &&
-                     op->serial > reads->held_serial;
+    bool is_behind = coord_now(coord) < reads->reserved_until_ms &&
+                     op->serial > reads->reserved_serial;
 
-    if (op->serial == reads->held_serial) reads->held_until_ms = 0;
+    if (op->serial == reads->reserved_serial) reads->reserved_until_ms = 0;
     if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
         !reaches(coord, call, BUFFER_BUDGET_FROM, true))
         return false;
     if (!is_asker_full && !is_behind) {
-        reads->held_serial = op->serial;
-        reads->held_until_ms = coord_now(coord) + HELD_MS;
+        reads->reserved_serial = op->serial;
+        reads->reserved_until_ms = coord_now(coord) + RESERVED_MS;
     }
     return true;
 }

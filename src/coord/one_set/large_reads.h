@@ -18,9 +18,9 @@ struct op;
 struct large_reads {
     struct buf replies; /* struct large_reply */
     /* The age of the oldest op that waits for the budget, which no younger one
-     * passes until `held_until_ms`. */
-    uint64_t held_serial;
-    int64_t held_until_ms;
+     * passes until `reserved_until_ms`. */
+    uint64_t reserved_serial;
+    int64_t reserved_until_ms;
 };
 
 /* Return true if the current op must try again later. Its timeout stops. */

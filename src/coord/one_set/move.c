@@ -38,13 +38,13 @@ set_move_target(const struct cmd_call *call)
 
 /* A branch is refused instead, and a batch or an attempt is divided. */
 bool
-set_move_holds(const struct coord *coord, const struct op *op,
-               const struct cmd_call *call)
+set_move_delays(const struct coord *coord, const struct op *op,
+                const struct cmd_call *call)
 {
     return cmd_keys_are_moving(coord->env->shared) &&
            call->spec->key_shape != CMD_KEYS_NONE && call->lease_owner == 0 &&
            !op_is_batch(op) && !op_is_window(op) && !attempt_is_grouped(call) &&
-           cmd_is_held(call);
+           cmd_has_leaving_key(call);
 }
 
 /* ---- At a source ---- */
@@ -207,7 +207,7 @@ store_keys(struct move *move, struct bytes keys)
 
 /* Such a key may not exist yet. No prepare can lock one from now on. */
 static bool
-has_locked_a_held_key(const struct move *move)
+has_locked_a_leaving_key(const struct move *move)
 {
     const struct ledger *ledger = &move->local->ledger;
     struct branch_head head;
@@ -224,7 +224,7 @@ has_locked_a_held_key(const struct move *move)
         while (branch_read_key(&head.keys, &key)) {
             struct store_key locked = store_key(move->store, key.db, key.name);
 
-            if (store_key_is_held(move->store, &locked)) return true;
+            if (store_key_is_leaving(move->store, &locked)) return true;
         }
     }
     return false;
@@ -240,7 +240,7 @@ run(struct move *move, const struct cmd_call *call)
         move->placement->phase !=
             (head->verb <= MOVE_STORE ? PLACEMENT_HOLDING : PLACEMENT_CLEANING))
         return MOVE_AGAIN;
-    if (head->verb == MOVE_READ_LEAVING && has_locked_a_held_key(move))
+    if (head->verb == MOVE_READ_LEAVING && has_locked_a_leaving_key(move))
         return MOVE_AGAIN;
     return head->verb == MOVE_STORE || head->verb == MOVE_STORE_ABSENT
                ? store_keys(move, call->args[2])

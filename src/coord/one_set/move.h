@@ -18,7 +18,7 @@ void set_move_execute(struct coord *coord, struct cmd_call *call,
  * not keep a sequence number meanwhile. The log would retain the replies of all
  * later requests of its worker, and refuse more at its limit. On the ring's
  * leader, those include the requests that end the hold. */
-bool set_move_holds(const struct coord *coord, const struct op *op,
-                    const struct cmd_call *call);
+bool set_move_delays(const struct coord *coord, const struct op *op,
+                     const struct cmd_call *call);
 
 #endif

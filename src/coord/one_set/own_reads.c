@@ -1,6 +1,6 @@
 #include "coord/one_set/own_reads.h"
 
-#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
@@ -71,7 +71,7 @@ guest_must_wait(struct coord *coord, const struct store_key *keys,
 
     waiting_lock(coord);
     for (uint32_t i = 0; i < count; i++)
-        must_wait |= held_writes_are_awaited(sets, keys[i].slot);
+        must_wait |= peer_writes_are_awaited(sets, keys[i].slot);
     sets_leave(sets);
     return must_wait;
 }
@@ -169,7 +169,7 @@ own_reads_locate(struct coord *coord, const struct store_key *keys,
 /* The script starts again after the wait. If each wait cleared one slot, its
  * time would grow with the square of its keys. */
 bool
-own_reads_hold_undeclared(struct coord *coord, const struct store_key *key)
+own_reads_delay_undeclared(struct coord *coord, const struct store_key *key)
 {
     if (own_reads_locate(coord, key, 1) != OWN_WRITES_PENDING) return false;
     waiting_lock(coord);
@@ -179,14 +179,14 @@ own_reads_hold_undeclared(struct coord *coord, const struct store_key *key)
 }
 
 bool
-own_reads_hold_listings(struct coord *coord)
+own_reads_delay_listings(struct coord *coord)
 {
     struct sets *sets = coord->ordered.sets;
     bool must_wait;
 
     if (coord_is_alone(coord) || !own_writes_exist(sets)) return false;
     waiting_lock(coord);
-    must_wait = held_writes_any_are_awaited(sets);
+    must_wait = peer_writes_any_are_awaited(sets);
     sets_leave(sets);
     return must_wait;
 }

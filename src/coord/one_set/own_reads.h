@@ -26,11 +26,11 @@ void own_reads_note_answer(struct coord *coord, const struct op *op,
 uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,
                           uint32_t count);
 /* Return true if a script's undeclared key must wait for provisional writes. */
-bool own_reads_hold_undeclared(struct coord *coord,
-                               const struct store_key *key);
+bool own_reads_delay_undeclared(struct coord *coord,
+                                const struct store_key *key);
 /* Return true if a command that reads all slots must wait for the writes of an
- * outage (replication/host/forks/held_writes.h). */
-bool own_reads_hold_listings(struct coord *coord);
+ * outage (replication/host/forks/peer_writes.h). */
+bool own_reads_delay_listings(struct coord *coord);
 /* Return true if the call's op must wait. Otherwise set op->set.must_run_at. */
 bool own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
                          struct op *op);

@@ -9,11 +9,11 @@
 
 enum { YOUNG_MS = 20 };
 
-/* The hold of a flush locks all keys without counting in any slot. */
+/* A flush locks all keys without counting in any slot. */
 bool
 parallel_is_ruled_out(const struct local_set *local)
 {
-    return local->ledger.prepares > 0 && flush_hold_of(local) != NULL;
+    return local->ledger.prepares > 0 && flush_lock_of(local) != NULL;
 }
 
 void
@@ -38,7 +38,7 @@ bool
 parallel_check_ledger(struct execution *exec, const struct cmd_call *call)
 {
     struct sets *sets = exec->sets;
-    bool must_look = lock_order.sets != SETS_HOLD_EXECUTING;
+    bool must_look = lock_order.sets != SETS_MODE_EXECUTING;
     bool was_taken, is_unlocked;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -63,7 +63,7 @@ lacks_writes_of_outage(struct sets *sets)
 
     if (!own_writes_exist(sets)) return false;
     was_taken = execution_lock(sets);
-    lacks = sets->held_writes.holders != NULL;
+    lacks = sets->peer_writes.holders != NULL;
     execution_unlock(sets, was_taken);
     return lacks;
 }

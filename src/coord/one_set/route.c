@@ -131,7 +131,7 @@ must_start_again(const struct coord *coord, const struct op *op,
 {
     if (op->set.must_run_at != RING_NOBODY) return true;
     if (op_is_batch(op) &&
-        (route->primary == RING_NOBODY || minority_holds_clients(coord) ||
+        (route->primary == RING_NOBODY || minority_stops_clients(coord) ||
          !sets_is_ordered(coord->ordered.sets, call->key.slot)))
         return true;
     return set_scope_is_lost(coord, op, quorum_of_call(coord, call)) ||
@@ -325,7 +325,7 @@ run_unbound(struct coord *coord, struct op *op, struct cmd_call *call,
         !op->is_write && goes_to_primary(coord, op, call, &route))
         return pass_on(coord, op, call, &route);
     if (!op->is_write) return run_read(coord, op, call);
-    return !set_move_holds(coord, op, call) &&
+    return !set_move_delays(coord, op, call) &&
                    sequences_open(coord, id, &op->set.request, 0)
                ? run_write(coord, op, call)
                : outcome_wait(op, WAIT_OWNERSHIP);
@@ -387,7 +387,7 @@ route_flush_step(struct coord *coord, struct routing *routing,
     bool is_late;
 
     waiting_lock(coord);
-    is_late = step->phase <= FLUSH_HOLD
+    is_late = step->phase <= FLUSH_LOCK
                   ? ring_set_epoch(step->set) != sets_status(sets)->epoch
                   : transactions_have_ended(sets, step->set);
     sets_leave(sets);

@@ -31,7 +31,7 @@ static bool
 can_complete(const struct op *op, const struct rset_info *info)
 {
     if (op->set.tenure != 0)
-        return info->holds_tenure && info->tenure == op->set.tenure;
+        return info->has_tenure && info->tenure == op->set.tenure;
     return info->is_whole && !info->may_lag && info->primary != RSET_NO_OWNER;
 }
 
@@ -125,8 +125,7 @@ is_fresh_write(const struct coord *coord, const struct op *op,
                const struct local_set *local)
 {
     return coord->env->wall_us - op->began_us < FRESH_US &&
-           op->set.tenure != 0 &&
-           op->set.tenure == rset_held_tenure(local->log);
+           op->set.tenure != 0 && op->set.tenure == rset_own_tenure(local->log);
 }
 
 /* A numbered write runs again if its entry is lost. A stand-in that had the

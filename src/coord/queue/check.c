@@ -13,7 +13,7 @@ is_chained(const struct queue_item *item, const struct queue_item *earlier)
 }
 
 void
-queue_check_ranked(const struct queue_item *item)
+queue_check_precedence(const struct queue_item *item)
 {
     for (uint32_t i = 0; i < item->key_count; i++) {
         const struct queue_key *key =
@@ -27,7 +27,7 @@ queue_check_ranked(const struct queue_item *item)
     for (const struct queue_item *other = item->queue->open;
          item->follows != 0 && other != item; other = other->next) {
         if (other->state == QUEUE_ANSWERED ||
-            !(item->follows >> other->rank & 1))
+            !(item->follows >> other->precedence & 1))
             continue;
         ASSERT_RULE(8, (item->rides && is_chained(item, other)) ||
                            (other->key_count > 0 &&
@@ -59,8 +59,8 @@ queue_check_turn(const struct client_queue *queue)
 
         if (item->state == QUEUE_SENT) ASSERT_RULE(5, carriers == 1);
         if (item->state == QUEUE_WAITING)
-            ASSERT_RULE(5,
-                        carriers == 0 && item->serial >= queue->held->serial);
+            ASSERT_RULE(5, carriers == 0 &&
+                               item->serial >= queue->waiting->serial);
     }
 }
 

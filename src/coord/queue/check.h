@@ -8,9 +8,9 @@
 #include "base/rule.h"
 #include "coord/queue/queue_item.h"
 
-/* The item has just joined a batch, under ranks or in a chain. `previous` is
- * the last unanswered item before it, or NULL. */
-void queue_check_ranked(const struct queue_item *item);
+/* The item has just joined a batch, under precedence or in a chain. `previous`
+ * is the last unanswered item before it, or NULL. */
+void queue_check_precedence(const struct queue_item *item);
 void queue_check_chained(const struct queue_item *item,
                          const struct queue_item *previous);
 /* All items that may leave have left. */

@@ -12,9 +12,9 @@
  * went. One that shows less than its predecessor, or ends before it, runs
  * again.
  *
- * Across slots, a command waits for the replies of the ranks that it follows
- * (ranking.h). It rides behind them instead if all are in one chain of batches
- * to its own set.
+ * Across slots, a command waits for the replies of the precedences that it
+ * follows (queue_precedence.h). It rides behind them instead if all are in one
+ * chain of batches to its own set.
  */
 #ifndef COORD_QUEUE_CLIENT_ORDER_H
 #define COORD_QUEUE_CLIENT_ORDER_H

@@ -61,7 +61,7 @@ is_in_grace(struct coord *coord, struct client_queue *queue)
 {
     if (queue->close_ms == 0) {
         queue->close_ms = coord_now(coord) + DISCONNECT_GRACE_MS;
-        chain_append(&coord->items.closing, &queue->closing);
+        dlist_append(&coord->items.closing, &queue->closing);
     }
     return coord_now(coord) < queue->close_ms;
 }
@@ -109,9 +109,9 @@ disconnect_ends_blocking(struct coord *coord, const struct client *client,
 struct client_queue *
 disconnect_take_due(struct coord *coord)
 {
-    struct chain *link = coord->items.closing.next;
+    struct dlist *link = coord->items.closing.next;
 
     if (disconnect_deadline_ms(coord) > coord_now(coord)) return NULL;
-    chain_remove(link);
+    dlist_remove(link);
     return CONTAINER_OF(link, struct client_queue, closing);
 }

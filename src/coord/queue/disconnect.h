@@ -32,9 +32,9 @@ bool disconnect_ends_blocking(struct coord *coord, const struct client *client,
 static inline int64_t
 disconnect_deadline_ms(const struct coord *coord)
 {
-    const struct chain *head = &coord->items.closing;
+    const struct dlist *head = &coord->items.closing;
 
-    return LIKELY(chain_is_empty(head))
+    return LIKELY(dlist_is_empty(head))
                ? INT64_MAX
                : CONTAINER_OF(head->next, struct client_queue, closing)
                      ->close_ms;
@@ -48,7 +48,7 @@ static inline void
 disconnect_note_detached(struct client_queue *queue)
 {
     queue->client->net_in_when_idle = queue->client->net_in;
-    if (UNLIKELY(queue->close_ms != 0)) chain_remove(&queue->closing);
+    if (UNLIKELY(queue->close_ms != 0)) dlist_remove(&queue->closing);
 }
 
 #endif

@@ -1,5 +1,6 @@
 /*
- * order_rule.h - choose between a chain (chain.h) and ranks (ranking.h).
+ * order_rule.h - choose between a chain (chain.h) and precedence
+ * (queue_precedence.h).
  *
  * A queue keeps the rule that it began with. When the choice changes, its
  * client's next command waits until the queue is empty.

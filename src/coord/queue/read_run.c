@@ -5,7 +5,7 @@
 #include "coord/queue/read_run.h"
 
 #include "coord/queue/batch.h"
-#include "coord/queue/ranking.h"
+#include "coord/queue/queue_precedence.h"
 #include "redis/command/seen_siblings.h"
 
 static NOINLINE struct queue_item *
@@ -39,7 +39,7 @@ read_run_add(struct coord *coord, struct queue_item *run,
 {
     struct ticket *ticket = queue_item_new_ticket(coord);
 
-    ASSERT_SLOW(call->spec->rank == RANK_OTHER);
+    ASSERT_SLOW(call->spec->precedence == PRECEDENCE_OTHER);
     if (run != NULL) {
         ASSERT_SLOW(run->kind.db == call->client->db &&
                     run->kind.proto == call->client->proto);
@@ -47,7 +47,7 @@ read_run_add(struct coord *coord, struct queue_item *run,
     } else {
         run = begin_run(coord, call, key->slot);
     }
-    ranking_count(coord, run);
+    queue_precedence_count(coord, run);
     put_ticket(run, ticket);
     run->run.open++;
     queue_item_link_key(coord, run, &ticket->key, key);

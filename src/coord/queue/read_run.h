@@ -12,7 +12,7 @@
  * waits or has a batch. A read that must run again, or whose reply does not
  * fit, is split off as an ordinary item.
  *
- * Each read counts as a command for serials, ranks and limits. Its key is
+ * Each read counts as a command for serials, precedence and limits. Its key is
  * chained by slot until it is answered. The run itself has no keys.
  */
 #ifndef COORD_QUEUE_READ_RUN_H

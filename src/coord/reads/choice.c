@@ -14,7 +14,7 @@ enum {
 };
 
 /* Holders far from the primary may lag, so reads must not alternate. Only the
- * local owner is known to have this node's writes (one_set/held_write.h). */
+ * local owner is known to have this node's writes (one_set/copy_wait.h). */
 static void
 keep_one_holder(const struct coord *coord, struct read_choice *choice,
                 const struct set_route *route)

@@ -92,7 +92,7 @@ list_sets(const struct coord *coord, const struct impact_quorums *needs,
 static enum flush_phase
 first_phase(const struct flush_attempt *attempt)
 {
-    return attempt->count == 1 ? FLUSH_ALONE : FLUSH_HOLD;
+    return attempt->count == 1 ? FLUSH_ALONE : FLUSH_LOCK;
 }
 
 /* The new parts own the attempt. */
@@ -186,7 +186,7 @@ bool
 atomic_flush_is_inner(const struct op *parent)
 {
     return parent != NULL && parent->cross != NULL &&
-           parent->cross->hold.id != 0;
+           parent->cross->lock.id != 0;
 }
 
 static uint64_t
@@ -215,7 +215,7 @@ atomic_flush_start(struct coord *coord, struct op *op,
     waiting_lock(coord);
     readiness = list_sets(coord, &needs, attempt);
     sets_leave(coord->ordered.sets);
-    /* Under a hold, all sets flush or none does. */
+    /* Under a lock, all sets flush or none does. */
     if (readiness != READY && atomic_flush_is_inner(op->asker.parent))
         readiness = UNREACHABLE;
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
@@ -298,8 +298,8 @@ abandon(struct coord *coord, struct op *op, const struct part *failed)
 {
     struct flush_attempt *attempt = op->parts->flush;
 
-    /* A hold that has ended does not return. */
-    attempt->has_failed = failed != NULL || hold_id_is_inner(attempt->id);
+    /* A lock that has ended does not return. */
+    attempt->has_failed = failed != NULL || lock_id_is_inner(attempt->id);
     if (is_final(failed)) {
         attempt->error_size =
             min_u64(failed->reply.used, sizeof(attempt->error));
@@ -308,7 +308,7 @@ abandon(struct coord *coord, struct op *op, const struct part *failed)
     }
     if (attempt->phase == FLUSH_ALONE) return try_again(coord, op);
     return next_round(coord, op, FLUSH_RELEASE, 0,
-                      attempt->phase == FLUSH_HOLD ? attempt->until
+                      attempt->phase == FLUSH_LOCK ? attempt->until
                                                    : attempt->count);
 }
 
@@ -336,15 +336,15 @@ atomic_flush_join(struct coord *coord, struct op *op)
     }
     if (phase == FLUSH_RELEASE) return try_again(coord, op);
     if (!read_floors(op->parts, attempt)) {
-        if (phase != FLUSH_FINISH && (phase == FLUSH_HOLD || failed == NULL ||
+        if (phase != FLUSH_FINISH && (phase == FLUSH_LOCK || failed == NULL ||
                                       !reply_merge_may_have_run(op->parts)))
             return abandon(coord, op, failed);
         op_mark(op, OP_HAS_RUN);
         return outcome_of(op, OUTCOME_FAILED);
     }
-    if (phase == FLUSH_HOLD)
+    if (phase == FLUSH_LOCK)
         return attempt->from == 0
-                   ? next_round(coord, op, FLUSH_HOLD, 1, attempt->count)
+                   ? next_round(coord, op, FLUSH_LOCK, 1, attempt->count)
                    : next_round(coord, op, FLUSH_DECIDE, 0, 1);
     op_mark(op, OP_HAS_RUN);
     if (phase == FLUSH_DECIDE)
@@ -353,31 +353,31 @@ atomic_flush_join(struct coord *coord, struct op *op)
     return flush_indexes(coord, op);
 }
 
-/* Transactions can hold a set again and again. So only its primary makes a
+/* Transactions can lock a set again and again. So only its primary makes a
  * listing wait for them, since there it can claim its turn. */
 static bool
 delays_listing(const struct coord *coord, const struct local_set *local)
 {
-    const struct ledger_record *hold = flush_live_hold_of(local);
+    const struct ledger_record *lock = flush_live_lock_of(local);
 
-    if (hold == NULL || !hold_id_is_hold(hold->note.transaction))
-        return hold != NULL;
+    if (lock == NULL || !lock_id_is_outer(lock->note.transaction))
+        return lock != NULL;
     if (!route_has_whole_slot(coord, local->slots[0])) return false;
     set_locks_claim_all(coord, true);
     return true;
 }
 
 bool
-atomic_flush_is_holding(const struct coord *coord)
+atomic_flush_is_locking(const struct coord *coord)
 {
     struct sets *sets = coord->ordered.sets;
     const struct local_set *local;
-    bool is_held = false;
+    bool is_locked = false;
 
     if (sets->ledgers.prepares == 0) return false;
     waiting_lock(coord);
-    for (uint32_t at = 0; !is_held && (local = sets_next_local(sets, &at));)
-        is_held = delays_listing(coord, local);
+    for (uint32_t at = 0; !is_locked && (local = sets_next_local(sets, &at));)
+        is_locked = delays_listing(coord, local);
     sets_leave(sets);
-    return is_held;
+    return is_locked;
 }

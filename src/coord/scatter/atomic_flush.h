@@ -4,15 +4,15 @@
  * This is two-phase commit (txn/README) with a lock on all keys of each set.
  * The set of slot 0 decides. The rounds are:
  *
- *     1. HOLD the deciding set. Concurrent flushes queue here.
- *     2. HOLD the others. Each first waits for its prepared transactions.
- *     3. DECIDE: if the deciding set is still held, it flushes and goes on.
+ *     1. LOCK the deciding set. Concurrent flushes queue here.
+ *     2. LOCK the others. Each first waits for its prepared transactions.
+ *     3. DECIDE: if the deciding set is still locked, it flushes and goes on.
  *     4. FINISH: so do the others.
  *
- * No set shows the flush before all are held, and a held set serves no command
- * on the database. A refusal leads to RELEASE and a new attempt. If the
+ * No set shows the flush before all are locked, and a locked set serves no
+ * command on the database. A refusal leads to RELEASE and a new attempt. If the
  * coordinator is silent, the deciding set releases itself, and the others ask
- * it (txn/recovery.h). It needs no fence, because it is held before any other
+ * it (txn/recovery.h). It needs no fence, because it is locked before any other
  * can ask.
  *
  * This node's view of the sets lags, as after a partition. So if a set seems to
@@ -35,10 +35,10 @@ bool atomic_flush_start(struct coord *coord, struct op *op,
 /* All parts of a round have finished. */
 WARN_UNUSED struct outcome atomic_flush_join(struct coord *coord,
                                              struct op *op);
-/* Return true if a part of `parent` runs under a transaction's hold. A flush
- * then has the same rounds, inside that hold. */
+/* Return true if a part of `parent` runs under a transaction's lock. A flush
+ * then has the same rounds, inside that lock. */
 bool atomic_flush_is_inner(const struct op *parent);
-/* Return true if a listing must wait for a hold on one of this node's sets. */
-bool atomic_flush_is_holding(const struct coord *coord);
+/* Return true if a listing must wait for a lock on one of this node's sets. */
+bool atomic_flush_is_locking(const struct coord *coord);
 
 #endif

@@ -111,7 +111,7 @@ begin_proof(struct coord *coord, const struct cmd_call *call,
                 mem_must_zero(sizeof(*proof) + most * sizeof(struct question));
         ASSERT(proof->count < most);
         proof->questions[proof->count++] = (struct question){
-            local->set->id, local->run, rset_held_tenure(local->log),
+            local->set->id, local->run, rset_own_tenure(local->log),
             rset_begin_read(local->log, copies)};
     }
     return proof;
@@ -129,7 +129,7 @@ leadership_poll(struct coord *coord, struct op *op)
 
         if (local == NULL || local->run != question->run ||
             question->tenure == 0 ||
-            rset_held_tenure(local->log) != question->tenure ||
+            rset_own_tenure(local->log) != question->tenure ||
             !seems_to_lead(coord, local))
             return outcome_wait(op, WAIT_REFUSED);
         question->read.is_overdue = op_age_ms(coord, op) > OVERDUE_MS ||
@@ -219,7 +219,7 @@ leadership_mark(struct coord *coord, const struct slot_bitmap *slots)
             continue;
         info = rset_info(local->log);
         /* After a seal, the next generation may have taken writes. */
-        if (!info.holds_tenure || !info.is_whole || info.seal.index != 0 ||
+        if (!info.has_tenure || !info.is_whole || info.seal.index != 0 ||
             local->is_damaged)
             continue;
         mark = hash_mix(hash_mix(mark, local->set->id), local->run);

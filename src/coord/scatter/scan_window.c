@@ -148,7 +148,7 @@ scan_window_join(const struct coord *coord, struct op *op)
     (void)snprintf(cursor, sizeof(cursor), "%" PRIu64,
                    store_scan_cursor(store, parts->cursor,
                                      end != SCAN_WINDOW_END ? end : 0));
-    if (end != 0 && !store_is_holding(store) &&
+    if (end != 0 && !store_is_switching(store) &&
         op->switches == store_switches(store)) {
         buf_must_printf(&op->reply, "*2\r\n$%zu\r\n%s\r\n*%" PRIu64 "\r\n",
                         strlen(cursor), cursor, count);

@@ -3,7 +3,7 @@
 #include "cluster/replication/host/pause.h"
 
 /* A part that is split again counts through its parent. A transaction asks only
- * for its hold, which no backup may interrupt. */
+ * for its lock, which no backup may interrupt. */
 bool
 split_writes_admit(struct coord *coord, struct op *op)
 {

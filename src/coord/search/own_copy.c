@@ -87,7 +87,7 @@ begin_proof(struct coord *coord, struct local_set *local, bool may_lease,
 {
     uint32_t copies = ring_set_overlap(local->set);
 
-    if (rset_held_tenure(local->log) != 0 ||
+    if (rset_own_tenure(local->log) != 0 ||
         find_intact(coord, history_of(local)) == NULL || !gets_entries(local) ||
         !reaches_overlap(coord, local->set))
         return;

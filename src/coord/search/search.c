@@ -218,7 +218,7 @@ find_scanners(struct coord *coord, const struct search *search,
 {
     const struct primary_slots *all;
 
-    if (store_is_holding(coord->store)) return NULL;
+    if (store_is_switching(coord->store)) return NULL;
     if (coord_is_alone(coord) || search_uses_own_copy(search)) {
         alone->number = coord_self(coord);
         memset(&alone->slots, 0xff, sizeof(alone->slots));
@@ -408,7 +408,7 @@ is_whole(const struct coord *coord, const struct op *op)
         if (op->parts->part[i].reply.data[0] != SEARCH_TAG) return false;
     }
     /* No node switches its co-location rules before this one holds keys. */
-    return !store_is_holding(coord->store) &&
+    return !store_is_switching(coord->store) &&
            op->switches == store_switches(coord->store);
 }
 

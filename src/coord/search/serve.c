@@ -126,7 +126,7 @@ has_slots(struct coord *coord, const struct op *op)
             ? own_copy_is_intact(coord, share->history)
             : share->mark != 0 && share->mark == mark_of(coord, op);
 
-    return is_served && !store_is_holding(coord->store) &&
+    return is_served && !store_is_switching(coord->store) &&
            op->switches == store_switches(coord->store);
 }
 
@@ -153,11 +153,11 @@ search_serve(struct coord *coord, struct routing *routing,
     if (!is_wanted(op) || !has_slots(coord, op))
         return answer(op, PARTS_UNANSWERED);
     reads_keys = search_read_head(call->args[SEARCH_ARG_HEAD]).schema_hash != 0;
-    if (share->is_follower && own_reads_hold_listings(coord))
+    if (share->is_follower && own_reads_delay_listings(coord))
         return answer(op, PARTS_UNANSWERED);
     if (!coord_is_alone(coord) && !share->is_follower) {
         if (share->proven_ms == 0 && reads_keys &&
-            own_reads_hold_listings(coord))
+            own_reads_delay_listings(coord))
             return route_wait(coord, routing, call, WAIT_OWN_WRITE);
         if (share->proven_ms == 0 &&
             !leadership_prove(coord, routing, call,

@@ -4,7 +4,7 @@
 #include "cluster/replication/host/read_leases.h"
 #include "coord/op_stats.h"
 #include "coord/queue/client_queue.h"
-#include "coord/queue/ranking.h"
+#include "coord/queue/queue_precedence.h"
 #include "coord/scatter/divide.h"
 
 enum {
@@ -337,7 +337,7 @@ series_judge(struct coord *coord, struct client_queue *queue)
         queue->series.broken_rounds = 0;
     }
     if (shared != NULL && stood > 0) {
-        ranking_leave_shared(coord, shared, stood - 1);
+        queue_precedence_leave_shared(coord, shared, stood - 1);
         coord->items.unanswered -= stood - 1;
         client_queue_answer(coord, shared, buf_bytes(out));
     }

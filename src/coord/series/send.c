@@ -4,7 +4,7 @@
 #include "coord/one_set/leased_read.h"
 #include "coord/op_stats.h"
 #include "coord/queue/batch.h"
-#include "coord/queue/ranking.h"
+#include "coord/queue/queue_precedence.h"
 #include "coord/queue/read_run.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/proof.h"
@@ -351,7 +351,7 @@ series_send_call(struct coord *coord, struct cmd_call *call)
     } else {
         series = begin_shared(coord, call);
     }
-    ranking_count(coord, series->item);
+    queue_precedence_count(coord, series->item);
     sending.series = series;
     sending.kind = &series->item->kind;
     read = begin_read(series, call, NULL);

@@ -17,7 +17,7 @@ txn_check_phase(const struct local_set *local, const struct branch_head *head)
     ASSERT_RULE(4, record == NULL);
     if (head->phase != PHASE_DECIDE) return;
     ASSERT_RULE(5, head->fence == local->sets->fence);
-    ASSERT_RULE(5, head->fence > rset_held_tenure(local->log));
+    ASSERT_RULE(5, head->fence > rset_own_tenure(local->log));
 }
 
 void
@@ -37,7 +37,7 @@ txn_check_asked(const struct local_set *local, const struct branch_head *head,
 static void
 check_new_locks(const struct ledger *ledger)
 {
-    struct chain *link = ledger->records.prev;
+    struct dlist *link = ledger->records.prev;
 
     for (uint32_t i = 0; i < CMD_BATCH_MAX && link != &ledger->records;
          i++, link = link->prev) {

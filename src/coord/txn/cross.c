@@ -28,7 +28,7 @@
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_dry.h"
 #include "coord/txn/cross_effects.h"
-#include "coord/txn/cross_hold.h"
+#include "coord/txn/cross_lock.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_plan.h"
 #include "coord/txn/cross_preload.h"
@@ -309,9 +309,9 @@ survey_exec(struct cross *cross, struct packed_reader reader)
     }
     while (packed_next_command(&reader, &command)) {
         flags |= command.spec->flags;
-        cross->hold.is_needed |= cmd_is_over_all_keys(command.spec);
+        cross->lock.is_needed |= cmd_is_over_all_keys(command.spec);
         cross->needs_leases |=
-            cross->hold.is_needed || !cross_short_takes(command.spec);
+            cross->lock.is_needed || !cross_short_takes(command.spec);
     }
     if (reader.commands_left > 0)
         cross_answer(cross, BYTES_LIT("-ERR malformed transaction from another "
@@ -357,7 +357,7 @@ await_half(struct cross *cross)
     struct coord *coord = cross->coord;
     const struct asker *asker = &op_root(cross->op)->asker;
 
-    while (minority_holds_clients(coord) && asker->link == NULL &&
+    while (minority_stops_clients(coord) && asker->link == NULL &&
            minority_bars(coord, asker, &cross->call)) {
         if (!coord->view->awaits_others || cross->is_cancelled) return false;
         cross_sleep(cross, RETRY_MS);
@@ -409,7 +409,7 @@ attempt(struct cross *cross)
         flags = survey_exec(cross, reader);
     }
     set_flags(cross, flags);
-    cross_hold_take(cross);
+    cross_lock_take(cross);
     cross_short_begin(cross);
     if (cross->is_short) {
         cross->wall_ms = cmd_clock_read(cross->coord->env);
@@ -454,9 +454,9 @@ run_attempts(struct cross *cross)
         begin_attempt(cross, proto);
         attempt(cross);
         cross_tell_sites(cross, false);
-        /* A commit has checked the hold already. */
+        /* A commit has checked the lock already. */
         if (cross->ending != CROSS_RESTART)
-            cross_hold_release(cross, !cross_has_writes(cross));
+            cross_lock_release(cross, !cross_has_writes(cross));
         if (cross->has_committed || cross_is_running(cross) ||
             cross->ending > CROSS_RETRY)
             return;
@@ -482,7 +482,7 @@ static void
 run_transaction(void *cross)
 {
     run_attempts(cross);
-    cross_hold_release(cross, false);
+    cross_lock_release(cross, false);
     cross_preload_end(cross);
 }
 
@@ -517,7 +517,7 @@ cross_free(struct cross *cross)
                              &cross->results,    &cross->answers,
                              &cross->outbox,     &cross->transfers,
                              &cross->spare_head, &cross->spare_commands,
-                             &cross->hold.sets};
+                             &cross->lock.sets};
     uint32_t i;
 
     cross_drop_copies(cross);
@@ -640,7 +640,7 @@ keep_alive(struct coord *coord, struct cross *cross)
     if (coord_now(coord) < cross->renew_ms) return;
     cross->renew_ms = coord_now(coord) + coord->timeout_ms / 4 + 1;
     cross_tell_sites(cross, true);
-    cross_hold_renew(cross);
+    cross_lock_renew(cross);
     op_extend(coord, cross->op);
 }
 

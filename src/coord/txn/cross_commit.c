@@ -3,7 +3,7 @@
 #include "base/compare.h"
 #include "coord/route.h"
 #include "coord/txn/cross_effects.h"
-#include "coord/txn/cross_hold.h"
+#include "coord/txn/cross_lock.h"
 #include "coord/txn/cross_phases.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_stage.h"
@@ -155,7 +155,7 @@ commit_once(struct cross *cross)
 
     if (UNLIKELY(cross->log.used > CONTAINER_LARGE))
         cross_effects_check_commit(cross);
-    if (writers > 0) cross_hold_check(cross);
+    if (writers > 0) cross_lock_check(cross);
     if (!cross_is_running(cross)) return;
     if (writers > 0 && route_has_one_set(cross->coord, cross->key_set.keys,
                                          cross->key_set.count)) {

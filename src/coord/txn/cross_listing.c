@@ -37,7 +37,7 @@ ask_primaries(struct cross *cross, const struct cmd_call *call,
 
     reply->out.used = 0;
     if (cross_scan_page(cross, call, reply)) return;
-    if (cross->hold.id != 0) {
+    if (cross->lock.id != 0) {
         cross->op->own.w = REQUEST_W_OF_HOLDER;
         cross->op->own.mode = MODE_STRICT;
     }

@@ -6,12 +6,12 @@
 #include "coord/txn/cross_state.h"
 #include "storage/store/moving.h"
 
-/* Return true if one of the keys is held. */
+/* Return true if one of the keys is leaving. */
 static bool
 refresh_slots(struct cross *cross, bool *has_moved)
 {
     const struct store *store = cross->coord->store;
-    bool is_held = false;
+    bool is_leaving = false;
 
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
         struct store_key *key = &cross->key_set.keys[i];
@@ -19,9 +19,9 @@ refresh_slots(struct cross *cross, bool *has_moved)
 
         *key = store_key(store, key->db, key->name);
         *has_moved |= key->slot != slot;
-        is_held |= store_key_is_held(store, key);
+        is_leaving |= store_key_is_leaving(store, key);
     }
-    return is_held;
+    return is_leaving;
 }
 
 bool
@@ -30,10 +30,10 @@ cross_placement_begin(struct cross *cross)
     bool has_moved = false;
 
     while (refresh_slots(cross, &has_moved) && !cross->is_cancelled &&
-           cross->hold.id == 0 && coord_has_bus(cross->coord) &&
+           cross->lock.id == 0 && coord_has_bus(cross->coord) &&
            waiting_is_disturbed(cross->coord, cross->op))
         cross_sleep(cross, RETRY_MS);
-    return has_moved && !cross->is_cancelled && !cross->hold.is_needed &&
+    return has_moved && !cross->is_cancelled && !cross->lock.is_needed &&
            !coord_is_alone(cross->coord) &&
            route_has_one_set(cross->coord, cross->key_set.keys,
                              cross->key_set.count);
@@ -51,8 +51,8 @@ cross_placement_is_changing(const struct cross *cross)
 void
 cross_placement_give_way(struct cross *cross)
 {
-    if (!cross->is_walking || cross->has_committed || cross->hold.id != 0 ||
-        !store_is_holding(cross->coord->store))
+    if (!cross->is_walking || cross->has_committed || cross->lock.id != 0 ||
+        !store_is_switching(cross->coord->store))
         return;
     for (uint32_t i = 0; i < cross_site_count(cross); i++) {
         if (!cross_sites(cross)[i].has_branch) continue;

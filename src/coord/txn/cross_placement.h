@@ -18,7 +18,7 @@ bool cross_placement_begin(struct cross *cross);
 /* Return true if the rules are changing, or have changed during the command. */
 bool cross_placement_is_changing(const struct cross *cross);
 /* During a round, off the fiber. A walk of all slots waits for a move, which
- * waits for all leases. So an attempt without a hold gives up its leases and
+ * waits for all leases. So an attempt without a lock gives up its leases and
  * restarts. */
 void cross_placement_give_way(struct cross *cross);
 /* After a transaction has committed: let the ring learn from it. */

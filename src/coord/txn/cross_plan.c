@@ -11,8 +11,8 @@
 #include "coord/one_set/waiting.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
-#include "coord/txn/cross_hold.h"
 #include "coord/txn/cross_listing.h"
+#include "coord/txn/cross_lock.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_request.h"
@@ -70,7 +70,7 @@ new_step(const struct cross *cross, const struct cmd_call *call, uint32_t site)
         .needs_room = call->is_in_script &&
                       (flags & cross->nest.refused_when_full) &&
                       !cross_has_writes(cross) && !cross->has_committed &&
-                      !cross->hold.has_room,
+                      !cross->lock.has_room,
     };
 }
 
@@ -151,7 +151,7 @@ split_transaction(struct cross *cross)
 static bool
 has_met_move(const struct cross *cross)
 {
-    return cross->ending == CROSS_RETRY && cross->hold.id == 0 &&
+    return cross->ending == CROSS_RETRY && cross->lock.id == 0 &&
            coord_has_bus(cross->coord) && cross_placement_is_changing(cross) &&
            waiting_is_disturbed(cross->coord, cross->op);
 }
@@ -202,13 +202,13 @@ run_listing(struct cross *cross, struct cmd_call *call)
     reply_deinit(&reply);
 }
 
-/* A flush checks the hold itself. */
+/* A flush checks the lock itself. */
 static void
 run_flush(struct cross *cross, struct cmd_call *call, bool had_written)
 {
     struct bytes reply;
 
-    if (cross->hold.id == 0) cross_hold_check(cross);
+    if (cross->lock.id == 0) cross_lock_check(cross);
     reply = request_run_call(cross, call);
     if (reply.size == 0 || request_was_refused(reply))
         cross->has_committed = had_written;
@@ -217,22 +217,22 @@ run_flush(struct cross *cross, struct cmd_call *call, bool had_written)
     cross_scan_forget(cross);
 }
 
-/* Earlier writes commit before a flush, or if they are many. The hold keeps
+/* Earlier writes commit before a flush, or if they are many. The lock keeps
  * others from seeing them. */
 static void
 run_over_all_keys(struct cross *cross, struct cmd_call *call)
 {
     bool is_flush = (call->spec->flags & CMD_WRITE) != 0;
     bool had_written = cross->has_committed || cross_has_writes(cross);
-    /* Without a hold, a move would wait for the leases, and the command for the
+    /* Without a lock, a move would wait for the leases, and the command for the
      * move. */
     bool is_split = is_flush ||
                     (cross_has_writes(cross) && call->is_in_script &&
                      has_many_writes(cross)) ||
-                    (cross->hold.id == 0 && cross->has_committed &&
+                    (cross->lock.id == 0 && cross->has_committed &&
                      cross_placement_is_changing(cross));
 
-    if (!cross_hold_require(cross)) return;
+    if (!cross_lock_require(cross)) return;
     if (is_split) {
         cross->nest.has_committed = true;
         split_transaction(cross);

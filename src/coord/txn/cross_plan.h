@@ -7,8 +7,8 @@
  *     otherwise (RENAME, SUNION)   fetch excerpts; then one step at each site
  *                                  that it writes, or at the one with most data
  *     no keys                      runs here and now
- *     over all keys (KEYS, FLUSH)  runs now, across the ring, under a hold
- *                                  (cross_hold.h)
+ *     over all keys (KEYS, FLUSH)  runs now, across the ring, under a lock
+ *                                  (cross_lock.h)
  *
  * A step stays pending until its answer is needed. So the commands of an EXEC
  * usually run only once, when they are committed.

@@ -220,7 +220,7 @@ add_leases(struct cross *cross, struct stage_round *round, uint32_t site)
 
     round->is_leasing = true;
     /* A value that was sent ahead already has its memory. */
-    if (cross->needs_room && !cross->hold.has_room &&
+    if (cross->needs_room && !cross->lock.has_room &&
         cross->transfers.used == 0)
         request->flags |= BRANCH_NEEDS_ROOM;
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
@@ -311,7 +311,7 @@ may_recover(const struct cross *cross, int64_t until_ms)
     const struct coord *coord = cross->coord;
 
     return (cross->ending == CROSS_RETRY || cross->ending == CROSS_LOCKED) &&
-           cross->hold.id != 0 && cross->has_committed && !cross->is_in_doubt &&
+           cross->lock.id != 0 && cross->has_committed && !cross->is_in_doubt &&
            coord_has_bus(coord) && coord_now(coord) < until_ms;
 }
 

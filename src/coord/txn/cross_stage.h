@@ -28,7 +28,7 @@ void cross_lease_some(struct cross *cross, const uint32_t *keys,
 void cross_stage(struct cross *cross, struct cross_export *exports,
                  uint32_t count);
 /* A transaction that has committed a part cannot restart. If a primary has
- * failed since, its hold still keeps the keys as they were, so take the leases
+ * failed since, its lock still keeps the keys as they were, so take the leases
  * again. Return true if that has revived the attempt. Its steps are then
  * pending again. */
 bool cross_recover(struct cross *cross);

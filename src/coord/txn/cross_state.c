@@ -194,10 +194,10 @@ cross_place_key(struct cross *cross, uint32_t key)
     uint32_t at;
 
     if (cross_keys(cross)[key].site != CROSS_NOWHERE) return true;
-    /* The next attempt waits for the key before it takes any lease. A hold has
+    /* The next attempt waits for the key before it takes any lease. A lock has
      * waited for all keys. */
-    if (cross->hold.id == 0 && !cross->has_committed &&
-        own_reads_hold_undeclared(cross->coord, &cross->key_set.keys[key])) {
+    if (cross->lock.id == 0 && !cross->has_committed &&
+        own_reads_delay_undeclared(cross->coord, &cross->key_set.keys[key])) {
         cross_abandon(cross, CROSS_RESTART);
         return false;
     }
@@ -301,13 +301,13 @@ uint64_t
 cross_new_id(struct cross *cross)
 {
     struct coord *coord = cross->coord;
-    struct cross_hold *hold = &cross->hold;
+    struct cross_lock *lock = &cross->lock;
 
-    /* A single node has no ledger, and its branches share the hold's lease. */
-    if (hold->id != 0)
+    /* A single node has no ledger, and its branches share the lock's lease. */
+    if (lock->id != 0)
         return coord_is_alone(coord)
-                   ? hold->id
-                   : hold_id_inner(hold->id, hold->inner_ids++);
+                   ? lock->id
+                   : lock_id_inner(lock->id, lock->inner_ids++);
     coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
     return hash_mix(coord->last_serial,
                     (uint64_t)coord_self(coord) << 8 | coord->env->worker) |

@@ -12,8 +12,8 @@
 #include "coord/state.h"
 #include "redis/command/txn/nest.h"
 #include "storage/txn/branch_format.h"
-#include "storage/txn/hold_id.h"
 #include "storage/txn/key_set.h"
+#include "storage/txn/lock_id.h"
 
 #define CROSS_NOWHERE UINT32_MAX
 
@@ -117,8 +117,8 @@ struct cross_ahead {
     } repeats[4];
 };
 
-/* Its hold on all keys: cross_hold.h. */
-struct cross_hold {
+/* Its lock on all keys: cross_lock.h. */
+struct cross_lock {
     uint64_t id;         /* 0: it has none */
     struct buf sets;     /* uint64_t ids */
     struct lease *lease; /* on a single node */
@@ -158,7 +158,7 @@ struct cross {
     bool has_committed; /* something may have been written */
     bool needs_leases;  /* it cannot be a short commit */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
-    struct cross_hold hold;
+    struct cross_lock lock;
 
     /* The present attempt. */
     uint64_t id;

@@ -104,7 +104,7 @@ finishing_has_older(const struct coord *coord, int64_t then_ms)
     for (uint32_t at = 0; !has_older && (local = sets_next_local(sets, &at));) {
         const struct ledger_record *record = NULL;
 
-        if (rset_held_tenure(local->log) == 0) continue;
+        if (rset_own_tenure(local->log) == 0) continue;
         while (!has_older && (record = ledger_next(&local->ledger, record)))
             has_older = (record->note.kind == LEDGER_PREPARE ||
                          record->note.kind == LEDGER_PIECE) &&

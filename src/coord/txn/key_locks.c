@@ -30,9 +30,9 @@ set_locks_holder(const struct local_set *local, const struct cmd_call *call)
     if (local == NULL || local->ledger.prepares == 0 ||
         call->lease_owner == LEASE_OVERRIDE)
         return NULL;
-    if (!flush_hold_admits(local, call->lease_owner))
-        oldest = flush_hold_of(local); /* excludes all other prepares */
-    if (oldest != NULL && !flush_hold_delays(oldest, call)) return NULL;
+    if (!flush_lock_admits(local, call->lease_owner))
+        oldest = flush_lock_of(local); /* excludes all other prepares */
+    if (oldest != NULL && !flush_lock_delays(oldest, call)) return NULL;
     for (uint32_t i = 0; i < count; i++)
         oldest = older(oldest, ledger_holder(&local->ledger, keys[i].hash));
     return oldest;
@@ -43,12 +43,13 @@ set_locks_allow_sloppy(const struct local_set *local,
                        const struct cmd_call *call)
 {
     return set_locks_holder(local, call) == NULL ||
-           flush_hold_of(local) != NULL;
+           flush_lock_of(local) != NULL;
 }
 
 /* ---- Claims ---- */
 
-/* The next hold waits for this, so it is only as long as the claimant needs. */
+/* The next lock on all keys waits for this, so it is only as long as the
+ * claimant needs. */
 void
 set_locks_claim_all(const struct coord *coord, bool has_rounds)
 {
@@ -71,7 +72,7 @@ claim(const struct coord *coord, const struct ledger_record *holder,
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (hold_id_is_hold(holder->note.transaction)) {
+    if (lock_id_is_outer(holder->note.transaction)) {
         set_locks_claim_all(coord, call->lease_owner != 0);
         return;
     }
@@ -111,16 +112,16 @@ set_locks_are_claimed(const struct local_set *local,
     return false;
 }
 
-/* Once the hold has another set of this node, it renews the claim itself. */
+/* Once the lock has another set of this node, it renews the claim itself. */
 bool
 set_locks_is_all_claimed(const struct coord *coord,
-                         const struct local_set *local, uint64_t hold)
+                         const struct local_set *local, uint64_t lock)
 {
     const struct local_set *other;
 
     for (uint32_t at = 0; (other = sets_next_local(local->sets, &at));) {
-        if (ledger_find(&other->ledger, hold) != NULL &&
-            rset_held_tenure(other->log) != 0)
+        if (ledger_find(&other->ledger, lock) != NULL &&
+            rset_own_tenure(other->log) != 0)
             return false;
     }
     /* A claimant that has got its leases needs further rounds to commit. */
@@ -201,8 +202,8 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
     bool may_wait =
         branch_read_head(call->args[1], &head) &&
         op_age_ms(coord, op) < coord->timeout_ms / 4 &&
-        flush_hold_of(local) == NULL && passage_conflict(local, call) == NULL &&
-        !(cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call));
+        flush_lock_of(local) == NULL && passage_conflict(local, call) == NULL &&
+        !(cmd_keys_are_moving(coord->env->shared) && cmd_has_leaving_key(call));
 
     /* The holder's node thus learns that this key's set should decide. */
     if (holder != NULL && head.phase == PHASE_DECIDE)
@@ -231,7 +232,7 @@ is_stuck(const struct coord *coord, int64_t since_ms)
 }
 
 bool
-set_locks_has_stuck_hold(const struct coord *coord)
+set_locks_has_stuck_lock(const struct coord *coord)
 {
     struct sets *sets = coord->ordered.sets;
     const struct local_set *local;
@@ -240,19 +241,19 @@ set_locks_has_stuck_hold(const struct coord *coord)
     if (coord_is_alone(coord)) {
         struct holder holder = leases_holder(&coord->env->shared->leases, 0);
 
-        return hold_id_is_hold(holder.owner) &&
+        return lock_id_is_outer(holder.owner) &&
                is_stuck(coord, holder.since_ms);
     }
     if (sets->ledgers.prepares == 0) return false;
     waiting_lock(coord);
     for (uint32_t at = 0; !has_one && (local = sets_next_local(sets, &at));) {
-        const struct ledger_record *hold = flush_live_hold_of(local);
+        const struct ledger_record *lock = flush_live_lock_of(local);
 
         /* Unless it is being renewed, this copy may have missed its end. */
-        has_one = hold != NULL && hold_id_is_hold(hold->note.transaction) &&
-                  hold->resolve_ms != INT64_MAX &&
-                  hold->resolve_ms > coord_now(coord) &&
-                  is_stuck(coord, hold->since_ms);
+        has_one = lock != NULL && lock_id_is_outer(lock->note.transaction) &&
+                  lock->resolve_ms != INT64_MAX &&
+                  lock->resolve_ms > coord_now(coord) &&
+                  is_stuck(coord, lock->since_ms);
     }
     sets_leave(sets);
     return has_one;
@@ -270,7 +271,7 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
         claim(coord, holder, call);
     if (is_stuck(coord, holder->since_ms)) {
         reply_error(call->reply,
-                    hold_id_is_hold(holder->note.transaction)
+                    lock_id_is_outer(holder->note.transaction)
                         ? ALL_KEYS_BUSY_ERROR
                         : "BUSY a key is locked by a transaction whose outcome "
                           "is at owners that cannot be reached; nothing was "
@@ -330,8 +331,8 @@ set_locks_refuse_stage(struct coord *coord, struct op *op,
             sets_find(sets, sets_id(sets, key->slot));
 
         if (local == NULL) continue;
-        if (!flush_hold_admits(local, call->lease_owner))
-            oldest = older(oldest, flush_live_hold_of(local));
+        if (!flush_lock_admits(local, call->lease_owner))
+            oldest = older(oldest, flush_live_lock_of(local));
         oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
         hold = ledger_next_hold(&local->ledger, key->hash, NULL);
         /* A fork cannot end its holds, and passes them. */

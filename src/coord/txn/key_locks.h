@@ -53,18 +53,18 @@ bool set_locks_refuse_short(struct coord *coord, struct op *op,
 bool set_locks_is_claimed(const struct local_set *local, uint64_t hash);
 bool set_locks_are_claimed(const struct local_set *local,
                            const struct cmd_call *call);
-/* A transaction's hold has kept out a command, or one that takes several
+/* A lock on all keys has kept out a command, or one that takes several
  * rounds.
  */
 void set_locks_claim_all(const struct coord *coord, bool has_rounds);
-/* Return true if a transaction's hold must wait, because earlier ones have kept
+/* Return true if a lock on all keys must wait, because earlier ones have kept
  * commands out. */
 bool set_locks_is_all_claimed(const struct coord *coord,
-                              const struct local_set *local, uint64_t hold);
-/* Return true if a transaction has held all keys for so long that other
+                              const struct local_set *local, uint64_t lock);
+/* Return true if a transaction has locked all keys for so long that other
  * commands get ALL_KEYS_BUSY_ERROR. It takes the sets' lock itself, and also
  * works on a single node. */
-bool set_locks_has_stuck_hold(const struct coord *coord);
+bool set_locks_has_stuck_lock(const struct coord *coord);
 /* A prepare or hold ends: wake the workers that have waiters. */
 void set_locks_wake(struct coord *coord);
 

@@ -1,6 +1,6 @@
 #include "coord/txn/participant.h"
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
@@ -213,7 +213,7 @@ participant_stage(struct coord *coord, struct routing *routing,
     if (!op_keep_call(coord, routing, call))
         return op_error(coord, routing->op, "ERR out of memory");
     op = routing->op;
-    if (cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call))
+    if (cmd_keys_are_moving(coord->env->shared) && cmd_has_leaving_key(call))
         return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
     branch = find_or_begin(coord, routing, call, &head);
     if (branch == NULL || (branch->onward != RING_NOBODY &&
@@ -271,9 +271,9 @@ hear(struct coord *coord, const struct link *from, struct branch_news news)
                             news.transaction);
         sets_leave(coord->ordered.sets);
     }
-    if (hold_id_is_hold(news.transaction) && coord_has_bus(coord)) {
+    if (lock_id_is_outer(news.transaction) && coord_has_bus(coord)) {
         waiting_lock(coord);
-        flush_hold_renew(coord->ordered.sets, news.transaction,
+        flush_lock_renew(coord->ordered.sets, news.transaction,
                          coord_now(coord) +
                              (news.keeps ? lifetime_ms(coord) : 1));
         sets_leave(coord->ordered.sets);

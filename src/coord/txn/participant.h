@@ -10,7 +10,7 @@
  * a relay. Both then have a branch for that set alone.
  *
  * LEASE payload: u64 transaction | u8 1: renew, 0: end | [u64 settled set].
- * It is not answered. It can also name a hold (cross_hold.h).
+ * It is not answered. It can also name a lock (cross_lock.h).
  */
 #ifndef COORD_TXN_PARTICIPANT_H
 #define COORD_TXN_PARTICIPANT_H

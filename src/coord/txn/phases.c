@@ -46,9 +46,9 @@ admit_record(const struct local_set *local, const struct cmd_call *call,
         return BRANCH_CONFLICT;
     if (head->phase == PHASE_DECIDE)
         return head->fence == local->sets->fence ? BRANCH_OK : BRANCH_LOST;
-    /* The hold that it waited for may be this transaction's. */
+    /* The lock that it waited for may be this transaction's. */
     return (local->sets->time.now_ms < local->flush_ms &&
-            !hold_id_is_inner(head->transaction)) ||
+            !lock_id_is_inner(head->transaction)) ||
                    sets_are_paused(local->sets)
                ? BRANCH_LOCKED
                : BRANCH_OK;
@@ -86,8 +86,8 @@ phases_admit(struct execution *exec, struct cmd_call *call)
     struct branch_head head;
 
     if (!branch_read_head(call->args[1], &head)) return true;
-    if (head.phase <= PHASE_DECIDE && hold_id_is_inner(head.transaction) &&
-        !flush_hold_admits(local, head.transaction)) {
+    if (head.phase <= PHASE_DECIDE && lock_id_is_inner(head.transaction) &&
+        !flush_lock_admits(local, head.transaction)) {
         execute_reply_branch(call, BRANCH_LOST);
         return false;
     }
@@ -254,18 +254,18 @@ phases_note_batch(struct execution *exec, const struct cmd_call *call,
     }
 }
 
-/* Whoever waits in a set other than the deciding one has held that one. So one
- * of the two has lost it, and may wait for the other elsewhere. Recovery asks
- * which. */
+/* Whoever waits in a set other than the deciding one has locked that one. So
+ * one of the two has lost it, and may wait for the other elsewhere. Recovery
+ * asks which. */
 static void
-doubt_hold(const struct coord *coord, const struct local_set *local)
+doubt_lock(const struct coord *coord, const struct local_set *local)
 {
-    const struct ledger_record *hold = flush_hold_of(local);
+    const struct ledger_record *lock = flush_lock_of(local);
 
-    if (hold_id_is_hold(hold->note.transaction) &&
-        hold->resolve_ms != INT64_MAX &&
-        ledger_set_at(&hold->note, 0) != local->set->id)
-        ledger_find(&local->ledger, hold->note.transaction)->resolve_ms =
+    if (lock_id_is_outer(lock->note.transaction) &&
+        lock->resolve_ms != INT64_MAX &&
+        ledger_set_at(&lock->note, 0) != local->set->id)
+        ledger_find(&local->ledger, lock->note.transaction)->resolve_ms =
             coord_now(coord);
 }
 
@@ -273,18 +273,18 @@ bool
 phases_delay_flush(const struct coord *coord, struct op *op,
                    struct local_set *local, uint64_t id)
 {
-    bool is_inside = flush_hold_admits(local, id);
+    bool is_inside = flush_lock_admits(local, id);
 
-    /* A flush whose hold has ended is refused. */
-    if (hold_id_is_inner(id) && !is_inside) return false;
+    /* A flush whose lock has ended is refused. */
+    if (lock_id_is_inner(id) && !is_inside) return false;
     if (local->ledger.prepares + local->ledger.holds > (is_inside ? 1 : 0)) {
-        /* A hold keeps new prepares out by itself. */
-        if (flush_hold_of(local) == NULL) {
+        /* A lock on all keys keeps new prepares out by itself. */
+        if (flush_lock_of(local) == NULL) {
             local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
         } else if (!is_inside) {
-            doubt_hold(coord, local);
+            doubt_lock(coord, local);
         }
-    } else if (!hold_id_is_hold(id) ||
+    } else if (!lock_id_is_outer(id) ||
                !set_locks_is_all_claimed(coord, local, id)) {
         return false;
     }

@@ -41,9 +41,9 @@ void phases_note(struct execution *exec, const struct cmd_call *call,
 bool phases_screen_batch(struct execution *exec, struct cmd_call *call);
 void phases_note_batch(struct execution *exec, const struct cmd_call *call,
                        struct bytes reply, struct buf *out);
-/* Return true if a flush or hold must wait for prepares, or for the commands
- * that the last hold has kept out. New prepares are refused then. `id` is that
- * of its step. */
+/* Return true if a flush or a lock on all keys must wait for prepares, or for
+ * the commands that the last such lock has kept out. New prepares are refused
+ * then. `id` is that of its step. */
 bool phases_delay_flush(const struct coord *coord, struct op *op,
                         struct local_set *local, uint64_t id);
 

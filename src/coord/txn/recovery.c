@@ -117,7 +117,7 @@ start_locked(struct coord *coord)
         for (; record != NULL; record = ledger_next(&local->ledger, record)) {
             /* A flush has no lease that would show its coordinator alive. */
             if (flush_is_record(record) &&
-                flush_hold_is_awaited(coord, local, record))
+                flush_lock_is_awaited(coord, local, record))
                 continue;
             if (is_due(coord, local, record))
                 return begin_attempt(coord, local, record);

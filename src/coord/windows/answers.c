@@ -35,8 +35,8 @@ note_settled(struct coord *coord, const struct queue_item *item)
 {
     struct client_queue *queue = item->queue;
 
-    if (queue->is_chain && --queue->unordered == 0 && queue->held != NULL)
-        queue_item_wake(coord, queue->held);
+    if (queue->is_chain && --queue->unordered == 0 && queue->waiting != NULL)
+        queue_item_wake(coord, queue->waiting);
 }
 
 static inline void

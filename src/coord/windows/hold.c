@@ -57,7 +57,7 @@ takes_pieces(const struct local_set *local, const struct cmd_call *request,
 
     return !transactions_are_draining(local) && !sets_are_paused(sets) &&
            sets->time.now_ms >= local->flush_ms &&
-           flush_hold_of(local) == NULL &&
+           flush_lock_of(local) == NULL &&
            local->ledger.bytes < LEDGER_BYTES_MAX &&
            (most == 0 || sets->ledgers.bytes <= most / MAXMEMORY_SHARE) &&
            ledger_find(&local->ledger, head->window) == NULL;
@@ -180,7 +180,7 @@ judge_in_store(const struct holding *holding, const struct cmd_call *one)
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(one, &count);
 
-    if (cmd_keys_are_moving(one->env->shared) && cmd_is_held(one))
+    if (cmd_keys_are_moving(one->env->shared) && cmd_has_leaving_key(one))
         return HOLD_LATER;
     for (uint32_t i = 0; i < count; i++) {
         if (!sets_has_slot(exec->local, keys[i].slot) ||
@@ -388,7 +388,7 @@ hold_execute(struct execution *exec, const struct cmd_call *request,
         entry_append_text(exec, call, WINDOW_REFUSED);
         return;
     }
-    head->tenure = rset_held_tenure(exec->local->log);
+    head->tenure = rset_own_tenure(exec->local->log);
     parallel_begin(exec);
     if (!piece_locate(coord, call, request->args[3], NULL)) {
         execution_end(exec->sets);

@@ -106,7 +106,7 @@ find_or_open(struct coord *coord, const struct queue_item *item)
 {
     struct windows *windows = &coord->windows;
     struct quorum quorum = quorum_from(coord, item);
-    struct chain *link = windows->unsent.prev;
+    struct dlist *link = windows->unsent.prev;
     uint64_t owner = owner_for(item);
     struct window *window;
 
@@ -121,8 +121,8 @@ find_or_open(struct coord *coord, const struct queue_item *item)
     window = mem_must_zero(sizeof(*window));
     window->quorum = quorum;
     window->owner = owner;
-    chain_append(&windows->all, &window->in_all);
-    chain_append(&windows->unsent, &window->in_unsent);
+    dlist_append(&windows->all, &window->in_all);
+    dlist_append(&windows->unsent, &window->in_unsent);
     window_wake(coord, window);
     return window;
 }
@@ -390,8 +390,8 @@ window_join(struct coord *coord, struct queue_item *item)
     if (item->kind.quorum.mode > window->quorum.mode)
         window->quorum.mode = item->kind.quorum.mode;
     if (UNLIKELY(is_full(window))) {
-        chain_remove(&window->in_unsent);
-        chain_init(&window->in_unsent);
+        dlist_remove(&window->in_unsent);
+        dlist_init(&window->in_unsent);
         window_wake(coord, window);
     }
     item->state = QUEUE_SENT;

@@ -35,8 +35,8 @@ denial_of(struct local_set *local, uint32_t session)
     struct buf *list = &local->windows.denials;
     struct window_origin *all = (void *)list->data;
 
-    if (local->windows.tenure != rset_held_tenure(local->log)) list->used = 0;
-    local->windows.tenure = rset_held_tenure(local->log);
+    if (local->windows.tenure != rset_own_tenure(local->log)) list->used = 0;
+    local->windows.tenure = rset_own_tenure(local->log);
     for (size_t i = 0; i < list->used / sizeof(*all); i++) {
         if (all[i].session == session) return &all[i];
     }
@@ -84,7 +84,7 @@ find_previous(const struct ledger *ledger, uint64_t set)
 static bool
 takes_order(struct local_set *local, const struct window_head *head)
 {
-    return head->tenure == rset_held_tenure(local->log) &&
+    return head->tenure == rset_own_tenure(local->log) &&
            !is_denied(local, &head->origin) &&
            !transactions_are_draining(local) &&
            local->ledger.by_id.count < RECORDS_MAX &&
@@ -178,7 +178,7 @@ order_answer(struct execution *exec, const struct cmd_call *request,
         }
         if (ledger_find(&local->ledger, window_order_id(piece.window)) == NULL)
             deny(local, &piece.origin);
-        piece.tenure = rset_held_tenure(local->log);
+        piece.tenure = rset_own_tenure(local->log);
         CHECK_RULES(window_check_denial(takes_order(local, &piece)));
     }
     wire_put_u8(reply, WINDOW_TAG);

@@ -53,7 +53,7 @@ static bool
 can_queue(const struct op *op, const struct local_set *local)
 {
     return !op_is_batch(op) && !op_is_branch(op) &&
-           rset_held_tenure(local->log) != 0;
+           rset_own_tenure(local->log) != 0;
 }
 
 static struct standing
@@ -65,8 +65,7 @@ standing_of(const struct op *op, const struct local_set *local,
     uint32_t count;
 
     (void)cmd_located_keys(call, &count);
-    if (!can_queue(op, local) ||
-        passage->tenure != rset_held_tenure(local->log))
+    if (!can_queue(op, local) || passage->tenure != rset_own_tenure(local->log))
         return standing;
     if (passage->place != 0)
         standing.place = ledger_find(&local->ledger, passage->place);
@@ -287,7 +286,7 @@ passage_wait(struct coord *coord, struct op *op, struct local_set *local,
              const struct cmd_call *call, const struct ledger_record *obstacle)
 {
     struct passage *passage = &op->passage;
-    uint64_t tenure = rset_held_tenure(local->log);
+    uint64_t tenure = rset_own_tenure(local->log);
     struct ledger_record *place;
 
     if (!can_queue(op, local)) return call->lease_owner == 0;

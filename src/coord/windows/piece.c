@@ -152,7 +152,7 @@ piece_has_moving_key(const struct store *store, const struct ledger *ledger,
             struct store_key key =
                 store_key(store, command.db, wire_bytes(&in));
 
-            if (store_key_is_held(store, &key) &&
+            if (store_key_is_leaving(store, &key) &&
                 ledger_next_hold(ledger, key.hash, NULL) != NULL)
                 return true;
         }

@@ -5,7 +5,7 @@
 #define COORD_WINDOWS_STATE_H
 
 #include "base/buf.h"
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "coord/windows/format.h"
 
 /* Of a request that has met holds at its primary: passage.h. */
@@ -17,8 +17,8 @@ struct passage {
 
 struct windows {
     /* window.c and steps.c */
-    struct chain all;    /* struct window, oldest first */
-    struct chain unsent; /* those that still take commands */
+    struct dlist all;    /* struct window, oldest first */
+    struct dlist unsent; /* those that still take commands */
     uint64_t serial;
     size_t sent_bytes; /* of the pieces that are under way */
     uint32_t pacing;   /* sent windows that a new one waits for */

@@ -21,8 +21,8 @@ enum {
 void
 window_steps_init(struct coord *coord)
 {
-    chain_init(&coord->windows.all);
-    chain_init(&coord->windows.unsent);
+    dlist_init(&coord->windows.all);
+    dlist_init(&coord->windows.unsent);
     coord->windows.due_ms = INT64_MAX;
 }
 
@@ -40,7 +40,7 @@ free_window(struct coord *coord, struct window *window)
     }
     if (window->state != WINDOW_UNSENT)
         coord->windows.sent_bytes -= window->bytes;
-    chain_remove(&window->in_all);
+    dlist_remove(&window->in_all);
     buf_deinit(&window->members);
     buf_deinit(&window->parts);
     buf_deinit(&window->pieces);
@@ -175,7 +175,7 @@ send_holds(struct coord *coord, struct window *window)
     uint32_t count;
     struct window_piece *pieces = window_pieces(window, &count);
 
-    chain_remove(&window->in_unsent);
+    dlist_remove(&window->in_unsent);
     window->state = WINDOW_HOLDING;
     window->sent_us = coord->env->wall_us;
     window->slow_ms = coord_now(coord) + PATIENCE_MS +
@@ -378,7 +378,7 @@ visit_all(struct coord *coord, bool may_begin)
 {
     struct windows *windows = &coord->windows;
 
-    for (struct chain *link = windows->all.next, *next; link != &windows->all;
+    for (struct dlist *link = windows->all.next, *next; link != &windows->all;
          link = next) {
         struct window *window = CONTAINER_OF(link, struct window, in_all);
 

@@ -65,7 +65,7 @@ struct window_piece {
 };
 
 struct window {
-    struct chain in_all, in_unsent;
+    struct dlist in_all, in_unsent;
     enum window_state state;
     struct quorum quorum; /* resolved; R does not count */
     uint64_t owner;       /* the only client that may join it; 0: any */

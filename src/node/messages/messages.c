@@ -2,14 +2,14 @@
  * Clients wait for the hub in three ways. A reply that other nodes must confirm
  * is held (CLIENT_CONFIRMING). A publisher is postponed, as by CLIENT PAUSE,
  * while its messages cannot leave or the ring's subscriptions are not known.
- * Its output is then held until they have arrived (HOLD_ARRIVAL).
+ * Its output is then held until they have arrived (DELAY_ARRIVAL).
  */
 #include "node/messages/messages.h"
 
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
-#include "node/messages/held_events.h"
+#include "node/messages/drop_events.h"
 #include "node/readiness.h"
 #include "node/services/service/pushes.h"
 #include "node/services/settings/access.h"
@@ -36,10 +36,10 @@ signals_of(const struct worker *worker)
     return &worker->node->shared.hub_signals;
 }
 
-static struct held_events *
-held_of(const struct node *node)
+static struct drop_events *
+drops_of(const struct node *node)
 {
-    return node->workers[0].messages.held;
+    return node->workers[0].messages.drops;
 }
 
 static struct hub_time
@@ -73,20 +73,20 @@ messages_start(struct node *node, const struct node_config *config)
 
         worker->env->topics = mem_must(sizeof(*worker->env->topics));
         topics_init(worker->env->topics, hub_hash_key(hub));
-        chain_init(&worker->env->subscribers);
-        chain_init(&worker->messages.confirming);
-        chain_init(&worker->messages.awaiting);
+        dlist_init(&worker->env->subscribers);
+        dlist_init(&worker->messages.confirming);
+        dlist_init(&worker->messages.awaiting);
         worker->messages.ship_ms = INT64_MAX;
     }
-    node->workers[0].messages.held = held_events_new(hub);
+    node->workers[0].messages.drops = drop_events_new(hub);
 }
 
 void
 messages_end(struct worker *worker)
 {
     buf_deinit(&worker->messages.items);
-    held_events_free(worker->messages.held);
-    worker->messages.held = NULL;
+    drop_events_free(worker->messages.drops);
+    worker->messages.drops = NULL;
 }
 
 /* ---- clients ---- */
@@ -105,8 +105,8 @@ messages_open(struct worker *worker, struct session *session)
 void
 messages_close(struct worker *worker, struct session *session)
 {
-    if (session->hold == HOLD_ARRIVAL)
-        chain_remove(&session->client.subscriber->in_awaiting);
+    if (session->delay == DELAY_ARRIVAL)
+        dlist_remove(&session->client.subscriber->in_awaiting);
     subscriber_free(worker->env, &session->client);
     hub_remove_client(hub_of(worker), &session->client.in_hub);
 }
@@ -125,21 +125,21 @@ messages_confirm(struct cmd_call *call)
     /* A client that keeps subscribing must still get its earlier replies. */
     if (call->client->flags & CLIENT_CONFIRMING) {
         if (subscriber->later_ticket == 0)
-            subscriber->later_at = session_of_call(call)->held.used;
+            subscriber->later_at = session_of_call(call)->early_replies.used;
         subscriber->later_ticket = ticket;
         return;
     }
     subscriber->ticket = ticket;
-    chain_append(&worker->messages.confirming, &subscriber->in_confirming);
+    dlist_append(&worker->messages.confirming, &subscriber->in_confirming);
     call->client->flags |= CLIENT_WAITING | CLIENT_CONFIRMING;
 }
 
 static void
 finish_confirmed(struct worker *worker, uint64_t confirmed)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &worker->messages.confirming) {
+    DLIST_FOR_SAFE(link, next, &worker->messages.confirming) {
         struct subscriber *one =
             CONTAINER_OF(link, struct subscriber, in_confirming);
         struct session *session = (struct session *)(void *)one->client;
@@ -156,7 +156,7 @@ finish_confirmed(struct worker *worker, uint64_t confirmed)
             one->ticket = one->later_ticket;
             session_release(session, worker->env, one->later_at);
         } else {
-            chain_remove(link);
+            dlist_remove(link);
             session->client.flags &= ~(uint32_t)CLIENT_CONFIRMING;
             session_finish(session, worker->env, bytes_of(NULL, 0));
         }
@@ -189,7 +189,7 @@ messages_gate(struct cmd_call *call)
 }
 
 bool
-messages_holds_back(const struct worker *worker)
+messages_postpone(const struct worker *worker)
 {
     return hub_is_congested(hub_of(worker)) || hub_is_syncing(hub_of(worker));
 }
@@ -205,34 +205,34 @@ ends_wait(struct worker *worker, struct subscriber *sender)
 }
 
 bool
-messages_hold_output(struct worker *worker, struct session *session)
+messages_delay_output(struct worker *worker, struct session *session)
 {
     struct subscriber *sender = session->client.subscriber;
 
-    if (session->hold == HOLD_ARRIVAL) return true;
+    if (session->delay == DELAY_ARRIVAL) return true;
     if (ends_wait(worker, sender)) return false;
     /* The wait for the log follows, and a failed sync drops the client. */
-    hold_forget(worker, session);
+    delay_forget(worker, session);
     session->is_unsynced = true;
-    session->hold = HOLD_ARRIVAL;
+    session->delay = DELAY_ARRIVAL;
     session->wants_more = false;
-    chain_append(&worker->messages.awaiting, &sender->in_awaiting);
+    dlist_append(&worker->messages.awaiting, &sender->in_awaiting);
     return true;
 }
 
 static void
 finish_arrived(struct worker *worker)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &worker->messages.awaiting) {
+    DLIST_FOR_SAFE(link, next, &worker->messages.awaiting) {
         struct subscriber *sender =
             CONTAINER_OF(link, struct subscriber, in_awaiting);
         struct session *session = (struct session *)(void *)sender->client;
 
         if (!ends_wait(worker, sender)) continue;
-        chain_remove(link);
-        session->hold = session->out.used > 0 ? HOLD_OVER : HOLD_NONE;
+        dlist_remove(link);
+        session->delay = session->out.used > 0 ? DELAY_OVER : DELAY_NONE;
         worker_wake(worker, session);
     }
 }
@@ -288,8 +288,8 @@ deliver(struct worker *worker, struct session *running)
         if (running == NULL) {
             finish_confirmed(worker, confirmed);
             finish_arrived(worker);
-        } else if (!chain_is_empty(&worker->messages.confirming) ||
-                   !chain_is_empty(&worker->messages.awaiting)) {
+        } else if (!dlist_is_empty(&worker->messages.confirming) ||
+                   !dlist_is_empty(&worker->messages.awaiting)) {
             worker->messages.may_confirm = true;
         }
     }
@@ -351,7 +351,7 @@ put_event(const struct node *node, struct buf *events, uint32_t kind,
 
 static void
 announce_loss(struct node *node, enum store_loss why,
-              const struct store_key *key, enum held_role role)
+              const struct store_key *key, enum drops_role role)
 {
     const struct item invalidation = {.type = ITEM_INVALIDATE,
                                       .name = key->name};
@@ -366,9 +366,9 @@ announce_loss(struct node *node, enum store_loss why,
         put_event(node, &events, EVENTS_HASH, "hexpired", key);
     if (why == LOSS_ALL_FIELDS)
         put_event(node, &events, EVENTS_GENERIC, "del", key);
-    if (role == HELD_PRIMARY) {
-        is_invalidated = held_events_add(held_of(node), sets_of(node), why, key,
-                                         buf_bytes(&events));
+    if (role == DROPS_PRIMARY) {
+        is_invalidated = drop_events_add(drops_of(node), sets_of(node), why,
+                                         key, buf_bytes(&events));
     } else if (events.used > 0) {
         lanes_send(node->shared.hub,
                    node->ring != NULL ? sets_id(node->ring->sets, key->slot)
@@ -390,7 +390,7 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
     bool is_expiry =
         why == LOSS_EXPIRED || why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
     bool is_own = is_primary(node, key->slot);
-    enum held_role role;
+    enum drops_role role;
 
     if (why == LOSS_EXPIRED && is_own) node->shared.primary_expired++;
     if (why == LOSS_EVICTED) node->shared.primary_evicted++;
@@ -402,10 +402,10 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
     /* Clients do not see a stray. But one that is evicted during the hold was
      * about to become its key. */
     if (store_is_stray(store, key->slot, key->db, key->name) &&
-        !(why == LOSS_EVICTED && store_is_holding(store)))
+        !(why == LOSS_EVICTED && store_is_switching(store)))
         return;
-    role = held_events_role(sets_of(node), key->slot);
-    if (!is_expiry || role == HELD_PRIMARY || (role == HELD_ALONE && is_own))
+    role = drop_events_role(sets_of(node), key->slot);
+    if (!is_expiry || role == DROPS_PRIMARY || (role == DROPS_ALONE && is_own))
         announce_loss(node, why, key, role);
 }
 
@@ -422,7 +422,7 @@ messages_hear_expiry(void *self)
 enum store_pace
 messages_expiry_pace(void *node, uint32_t slot)
 {
-    return held_events_pace(held_of(node), sets_of(node), slot);
+    return drop_events_pace(drops_of(node), sets_of(node), slot);
 }
 
 struct store_announced
@@ -435,7 +435,7 @@ messages_announced(void *self, uint32_t slot)
     /* A primary of release 1.0 does not tell a repaired copy. */
     if (!is_heard || !cmd_has_level(&node->shared, FEATURE_LEVEL_13))
         return (struct store_announced){0};
-    return held_events_announced(sets_of(node), slot);
+    return drop_events_announced(sets_of(node), slot);
 }
 
 /* ---- notify-keyspace-events ---- */
@@ -597,8 +597,8 @@ release_events(struct worker *worker)
 {
     const struct node *node = worker->node;
 
-    held_events_turn(
-        held_of(node), node->ring->sets,
+    drop_events_turn(
+        drops_of(node), node->ring->sets,
         (struct sets_time){worker->env->now_ms, worker->env->wall_ms},
         settings_int(node->shared.settings, SETTING_CLOCK_SKEW_MAX_MS));
 }
@@ -619,7 +619,7 @@ messages_turn_end(struct worker *worker)
     uint64_t unroused;
 
     if (UNLIKELY(worker->env->outbox.used > 0)) send_outbox(worker, NULL);
-    if (UNLIKELY(held_events_exist(held_of(worker->node))))
+    if (UNLIKELY(drop_events_exist(drops_of(worker->node))))
         release_events(worker);
     if (worker->index == 0) ship(worker);
     if (UNLIKELY(worker->messages.may_confirm)) {

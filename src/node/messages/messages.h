@@ -9,14 +9,14 @@
 
 struct bus_link;
 struct frame;
-struct held_events;
+struct drop_events;
 struct node;
 struct node_config;
 struct worker;
 
 struct messages {
-    struct chain confirming; /* subscribers, by ticket */
-    struct chain awaiting;   /* publishers with HOLD_ARRIVAL */
+    struct dlist confirming; /* subscribers, by ticket */
+    struct dlist awaiting;   /* publishers with DELAY_ARRIVAL */
     struct buf items;        /* the queue, while it is delivered */
     bool may_confirm;
     uint32_t shards_version; /* as last seen */
@@ -24,7 +24,7 @@ struct messages {
     uint64_t ring_view; /* changes with the members and their health */
     uint64_t primaries; /* sets_status.changes, as last reported */
     int64_t ship_ms;
-    struct held_events *held; /* owned; for all workers */
+    struct drop_events *drops; /* owned; for all workers */
 };
 
 void messages_start(struct node *node, const struct node_config *config);
@@ -56,9 +56,9 @@ void messages_frame(struct worker *worker, struct bus_link *link,
                     const struct frame *frame);
 /* Return true while the output of a client with a subscriber waits for its
  * messages to arrive. */
-bool messages_hold_output(struct worker *worker, struct session *session);
+bool messages_delay_output(struct worker *worker, struct session *session);
 /* Return true while postponed publishers must go on waiting. */
-bool messages_holds_back(const struct worker *worker);
+bool messages_postpone(const struct worker *worker);
 /* Before anything else in a turn. */
 void messages_turn(struct worker *worker);
 /* Deliver the queue, outside any client's turn. */

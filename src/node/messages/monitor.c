@@ -297,7 +297,7 @@ monitor_show(void *self, struct bytes line)
 }
 
 void
-monitor_feed(struct cmd_call *call)
+monitor_command(struct cmd_call *call)
 {
     struct worker *worker = worker_of_call(call);
     uint32_t monitors = call->client->flags & CLIENT_MONITOR;

@@ -6,7 +6,7 @@
 
 #include "node/services/service/service.h"
 
-void monitor_feed(struct cmd_call *call);
+void monitor_command(struct cmd_call *call);
 void monitor_show(void *worker, struct bytes line); /* on all workers */
 void monitor_push(struct worker *worker, struct bytes line, bool is_relayed);
 void monitor_start(struct cmd_call *call);

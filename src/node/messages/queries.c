@@ -23,7 +23,7 @@ struct peer {
 };
 
 struct query {
-    struct chain link;
+    struct dlist link;
     uint64_t id, sum;
     int64_t deadline_ms;
     struct peer_query request; /* its bytes are in `letter` and `context` */
@@ -44,7 +44,7 @@ struct head {
 
 /* One worker's open queries. */
 struct queries {
-    struct chain open;
+    struct dlist open;
     uint32_t count;
     size_t bytes;
     uint64_t last_id;
@@ -58,7 +58,7 @@ state_of(const struct worker *worker)
 }
 
 static struct query *
-query_at(struct chain *link)
+query_at(struct dlist *link)
 {
     return CONTAINER_OF(link, struct query, link);
 }
@@ -315,7 +315,7 @@ keep_open(struct worker *worker, struct query *query)
         (query->request.timeout_ms > 0
              ? query->request.timeout_ms
              : settings_int(env->shared->settings, SETTING_QUORUM_TIMEOUT_MS));
-    chain_append(&queries->open, &query->link);
+    dlist_append(&queries->open, &query->link);
     queries->count++;
     queries->bytes += query->letter.used + query->context.used;
     return true;
@@ -389,7 +389,7 @@ reply_to_session(struct worker *worker, const struct query *query)
 static void
 close_query(struct worker *worker, struct query *query)
 {
-    chain_remove(&query->link);
+    dlist_remove(&query->link);
     state_of(worker)->count--;
     state_of(worker)->bytes -= query->letter.used + query->context.used;
     if (query->is_done != NULL) *query->is_done = true;
@@ -406,7 +406,7 @@ close_query(struct worker *worker, struct query *query)
 static void
 queries_deinit(struct worker *worker)
 {
-    struct chain *open = &state_of(worker)->open, *link, *next;
+    struct dlist *open = &state_of(worker)->open, *link, *next;
 
     for (link = open->next; link != open; link = next) {
         next = link->next;
@@ -417,7 +417,7 @@ queries_deinit(struct worker *worker)
 void
 queries_forget(struct worker *worker, const struct session *session)
 {
-    struct chain *open = &state_of(worker)->open, *link;
+    struct dlist *open = &state_of(worker)->open, *link;
 
     for (link = open->next; link != open; link = link->next) {
         if (query_at(link)->session == session) query_at(link)->session = NULL;
@@ -428,7 +428,7 @@ queries_forget(struct worker *worker, const struct session *session)
 static void
 queries_advance(struct worker *worker)
 {
-    struct chain *open = &state_of(worker)->open, *link, *next;
+    struct dlist *open = &state_of(worker)->open, *link, *next;
 
     state_of(worker)->has_unsent = false;
     for (link = open->next; link != open; link = next) {
@@ -595,7 +595,7 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
 static void
 on_answer(struct worker *worker, const struct head *head, struct bytes body)
 {
-    struct chain *open = &state_of(worker)->open, *link = open->next;
+    struct dlist *open = &state_of(worker)->open, *link = open->next;
     uint64_t number = take(worker, head, body);
 
     while (link != open && query_at(link)->id != head->id)
@@ -634,7 +634,7 @@ static void
 queries_start(struct node *node, const struct node_config *config)
 {
     for (uint32_t i = 0; i < config->worker_count; i++)
-        chain_init(&state_of(node_worker(node, i))->open);
+        dlist_init(&state_of(node_worker(node, i))->open);
 }
 
 static void

@@ -9,7 +9,7 @@
 #ifndef NODE_MESSAGES_QUERIES_H
 #define NODE_MESSAGES_QUERIES_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "node/services/service/mail.h"
 #include "node/services/service/service.h"
 #include "redis/command/peer_query.h"

@@ -487,9 +487,9 @@ put_slot(struct report *report)
     put_bits(report, "stamp", set.tenure);
     put_int(report, "holder", set.holder);
     put_text(report, "state",
-             set.has_committed  ? "held"
-             : set.holds_tenure ? "open"
-                                : "none");
+             set.has_committed ? "held"
+             : set.has_tenure  ? "open"
+                               : "none");
     put_bool(report, "settled", set.is_settled);
     put_dirty_targets(report);
     put_int(report, "entries", entries);

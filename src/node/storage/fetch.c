@@ -41,7 +41,7 @@ struct waiter {
 /* What stands behind a struct value_read. */
 struct fetch {
     struct value_read read; /* first */
-    struct fetch *next;     /* in its chain */
+    struct fetch *next;     /* in its bucket */
     struct store_key key;   /* its name is owned */
     struct disk_extent away;
     struct waiter *waiters;       /* owned */
@@ -78,7 +78,7 @@ is_loading_huge(const struct node *node)
 }
 
 static struct fetch **
-chain_of(struct worker *worker, uint64_t place)
+bucket_of(struct worker *worker, uint64_t place)
 {
     return &state_of(worker)
                 ->fetches[(place >> 4 ^ place >> 32) % FETCH_CHAINS];
@@ -113,9 +113,9 @@ begin_fetch(struct worker *worker, const struct store_key *key,
             const struct disk_extent *away)
 {
     const struct node_effects *effects = node_effects(worker_node(worker));
-    struct fetch **chain = chain_of(worker, away->place), *fetch;
+    struct fetch **bucket = bucket_of(worker, away->place), *fetch;
 
-    for (fetch = *chain; fetch != NULL; fetch = fetch->next) {
+    for (fetch = *bucket; fetch != NULL; fetch = fetch->next) {
         if (fetch->away.place == away->place) return fetch;
     }
     if (state_of(worker)->fetch_bytes + charge_of(away) > BYTES_MAX)
@@ -130,8 +130,8 @@ begin_fetch(struct worker *worker, const struct store_key *key,
     fetch->key.name =
         bytes_of(mem_must_text(key->name.data, key->name.size), key->name.size);
     fetch->away = *away;
-    fetch->next = *chain;
-    *chain = fetch;
+    fetch->next = *bucket;
+    *bucket = fetch;
     state_of(worker)->fetch_bytes += charge_of(away);
     if (away->is_collection) {
         queue_load(worker, fetch);
@@ -246,7 +246,7 @@ fetch_free(struct fetch *fetch)
 static void
 end_fetch(struct worker *worker, struct fetch *fetch, bool is_back, size_t got)
 {
-    struct fetch **at = chain_of(worker, fetch->away.place);
+    struct fetch **at = bucket_of(worker, fetch->away.place);
 
     while (*at != fetch)
         at = &(*at)->next;

@@ -57,7 +57,7 @@ node_log_moved(struct node *node)
     uint32_t i;
 
     for (i = 0; i < node->worker_count; i++) {
-        if (atomic_load(&node->workers[i].held_count) > 0 ||
+        if (atomic_load(&node->workers[i].delayed_count) > 0 ||
             atomic_load(&node->workers[i].sync_waits.has_any) ||
             atomic_load(&node->workers[i].waits_for_log))
             wake_worker(node, i);
@@ -76,13 +76,13 @@ drop_waiting_clients(struct worker *worker)
 {
     struct session *session;
 
-    hold_release(worker);
+    delay_release(worker);
     for (session = worker->first; session != NULL; session = session->next) {
-        if (session->hold != HOLD_WAITING && session->client.ops == NULL &&
+        if (session->delay != DELAY_WAITING && session->client.ops == NULL &&
             !(session->is_unsynced && session->out.used > session->out_at))
             continue;
         session->client.flags |= CLIENT_KILLED;
-        hold_forget(worker, session);
+        delay_forget(worker, session);
         worker_wake(worker, session);
     }
 }
@@ -102,7 +102,7 @@ log_turn(struct worker *worker)
                      SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
     if (UNLIKELY(worker->has_lost_log) && !had_lost)
         drop_waiting_clients(worker);
-    if (UNLIKELY(worker->held != NULL)) hold_release(worker);
+    if (UNLIKELY(worker->delayed != NULL)) delay_release(worker);
     if (UNLIKELY(atomic_load(&worker->sync_waits.has_any)))
         wait_sync_turn(worker);
 }

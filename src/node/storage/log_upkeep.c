@@ -33,11 +33,11 @@ time_of(const struct worker *worker)
 }
 
 static bool
-hold_sets(const struct worker *worker, uint64_t below_id)
+lock_sets(const struct worker *worker, uint64_t below_id)
 {
     struct sets *sets = log_sets_of(worker);
 
-    return sets == NULL || sets_hold_log(sets, below_id, time_of(worker));
+    return sets == NULL || sets_lock_log(sets, below_id, time_of(worker));
 }
 
 static void
@@ -60,7 +60,7 @@ give_up_segments(struct worker *worker, struct log *log)
     if (upkeep->rewrite.is_all && log_sets_of(worker) != NULL)
         sets_note_log_filled(log_sets_of(worker), log, time_of(worker));
     is_free =
-        hold_sets(worker, is_rewrite ? upkeep->rewrite.since >> 32 : id + 1);
+        lock_sets(worker, is_rewrite ? upkeep->rewrite.since >> 32 : id + 1);
     if (!is_free) {
         upkeep->next_ms += ROOM_EVERY_MS;
     } else if (is_rewrite) {
@@ -483,7 +483,7 @@ void
 log_upkeep_write_missed(struct worker *worker, struct log *log)
 {
     if (!log_upkeep_of(worker)->has_missed && !log_has_missed(log)) return;
-    (void)hold_sets(worker, 0);
+    (void)lock_sets(worker, 0);
     rewrite_missed(worker, log);
     release_sets(worker);
 }

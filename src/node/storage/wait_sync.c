@@ -133,22 +133,23 @@ wait_sync_note_missed(struct worker *worker, struct log *log)
  *     NONE --output--> WAITING --synced--> OVER --sent--> NONE, next commands
  */
 static void
-hold(struct worker *worker, struct session *session, uint64_t position)
+delay(struct worker *worker, struct session *session, uint64_t position)
 {
-    session->hold = HOLD_WAITING;
-    session->held_until = position;
-    session->held_next = NULL;
-    session->held_prev = worker->held_end;
-    if (worker->held_end != NULL) worker->held_end->held_next = session;
-    if (worker->held_end == NULL) worker->held = session;
-    worker->held_end = session;
-    atomic_fetch_add(&worker->held_count, 1);
+    session->delay = DELAY_WAITING;
+    session->delayed_until = position;
+    session->delayed_next = NULL;
+    session->delayed_prev = worker->delayed_end;
+    if (worker->delayed_end != NULL)
+        worker->delayed_end->delayed_next = session;
+    if (worker->delayed_end == NULL) worker->delayed = session;
+    worker->delayed_end = session;
+    atomic_fetch_add(&worker->delayed_count, 1);
     log_ask_sync(worker->strict_log);
     if (worker->has_ended_turn) wait_sync_kick(worker, worker->strict_log);
 }
 
 bool
-hold_output(struct worker *worker, struct session *session)
+delay_output(struct worker *worker, struct session *session)
 {
     struct log *log = worker->strict_log;
     bool is_fresh = worker->current == session && worker->reply.out.used > 0;
@@ -156,38 +157,38 @@ hold_output(struct worker *worker, struct session *session)
     uint64_t position;
 
     if (log == NULL || !has_any || (!is_fresh && !session->is_unsynced))
-        return session->hold == HOLD_WAITING;
+        return session->delay == DELAY_WAITING;
     session->is_unsynced = false;
     if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
     position = log_position(log);
     if (replies_may_send(worker->env, log, position))
-        return session->hold == HOLD_WAITING;
+        return session->delay == DELAY_WAITING;
     /* what came now may show more than what waits, or is just being sent */
-    hold_forget(worker, session);
-    hold(worker, session, position);
+    delay_forget(worker, session);
+    delay(worker, session, position);
     /* the log's thread may have looked for who waits just before */
     if (!replies_may_send(worker->env, log, position)) return true;
-    hold_forget(worker, session);
+    delay_forget(worker, session);
     return false;
 }
 
 void
-hold_sent(struct session *session)
+delay_sent(struct session *session)
 {
-    if (session->hold == HOLD_OVER) session->hold = HOLD_NONE;
+    if (session->delay == DELAY_OVER) session->delay = DELAY_NONE;
 }
 
 void
-hold_release(struct worker *worker)
+delay_release(struct worker *worker)
 {
     struct log *log = worker->strict_log;
 
-    while (worker->held != NULL &&
-           (log == NULL ||
-            replies_may_send(worker->env, log, worker->held->held_until))) {
-        struct session *session = worker->held;
+    while (worker->delayed != NULL &&
+           (log == NULL || replies_may_send(worker->env, log,
+                                            worker->delayed->delayed_until))) {
+        struct session *session = worker->delayed;
 
-        hold_forget(worker, session);
+        delay_forget(worker, session);
         worker_wake(worker, session);
     }
 }

@@ -60,22 +60,22 @@ cmd_is_monitored(const struct cmd_call *call)
 }
 
 /* A script is shown before its commands: in a ring by the router, otherwise by
- * cmd_feed_script(). */
+ * cmd_tell_script(). */
 void
-cmd_feed_monitors(struct cmd_call *call)
+cmd_tell_monitors(struct cmd_call *call)
 {
     uint32_t flags = call->spec->flags;
 
     if (UNLIKELY(cmd_is_monitored(call)) &&
         (flags & CMD_NESTS ? call->env->router != NULL
                            : !(flags & (CMD_SKIP_MONITOR | CMD_ADMIN))))
-        call->env->shared->host->feed(call);
+        call->env->shared->host->tell_monitors(call);
 }
 
 void
-cmd_feed_script(struct cmd_call *call)
+cmd_tell_script(struct cmd_call *call)
 {
     if (UNLIKELY(cmd_is_monitored(call)) && call->env->router == NULL &&
         (call->spec->flags & CMD_NESTS))
-        call->env->shared->host->feed(call);
+        call->env->shared->host->tell_monitors(call);
 }

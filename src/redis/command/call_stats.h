@@ -38,7 +38,7 @@ call_stats_add(struct cmd_call *call, uint64_t elapsed)
     if (UNLIKELY(call->reply->errors > 0)) call_stats_note_errors(call, stats);
     if (UNLIKELY(elapsed_us >= env->limits.slow_us))
         call_stats_note_slow(call, elapsed);
-    if (env->router == NULL) cmd_feed_monitors(call);
+    if (env->router == NULL) cmd_tell_monitors(call);
 }
 
 /* Return the ticks since env->ticks, and start the next interval. */

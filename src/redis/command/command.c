@@ -107,7 +107,7 @@ is_leased(const struct cmd_call *call)
 /* A move waits for the transactions that had leased its keys, so they commit.
  */
 bool
-cmd_is_held(const struct cmd_call *call)
+cmd_has_leaving_key(const struct cmd_call *call)
 {
     struct leases *leases = &call->env->shared->leases;
     bool may_finish = call->spec->route == CMD_ROUTE_COMMIT;
@@ -115,9 +115,9 @@ cmd_is_held(const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (call->lease_owner == LEASE_OVERRIDE) return false; /* it is prepared */
-    if (hold_id_is_inner(call->lease_owner)) return false; /* a move waits */
+    if (lock_id_is_inner(call->lease_owner)) return false; /* a move waits */
     for (i = 0; i < count; i++) {
-        if (store_key_is_held(call->store, &keys[i]) &&
+        if (store_key_is_leaving(call->store, &keys[i]) &&
             !(may_finish && leases_any(leases) &&
               leases_holder(leases, keys[i].slot).owner == call->lease_owner))
             return true;
@@ -129,7 +129,8 @@ static inline bool
 is_excluded(const struct cmd_call *call)
 {
     return (leases_any(&call->env->shared->leases) && is_leased(call)) ||
-           (cmd_keys_are_moving(call->env->shared) && cmd_is_held(call));
+           (cmd_keys_are_moving(call->env->shared) &&
+            cmd_has_leaving_key(call));
 }
 
 bool
@@ -163,10 +164,10 @@ run_many(struct cmd_call *call, bool is_located)
 {
     struct cmd_env *env = call->env;
 
-    /* A held key can change its slot at any moment. Locating it again could
+    /* A leaving key can change its slot at any moment. Locating it again could
      * give a slot outside the set that the command was routed to. */
     if (call->guard != NULL && cmd_keys_are_moving(env->shared) &&
-        cmd_is_held(call)) {
+        cmd_has_leaving_key(call)) {
         cmd_defer(call, CMD_REFUSED);
         return;
     }
@@ -375,7 +376,7 @@ cmd_run_located(struct cmd_call *call)
 }
 
 void
-cmd_run_held(struct cmd_call *call)
+cmd_run_locked(struct cmd_call *call)
 {
     if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED) &&
         !permit_queued(call))

@@ -94,7 +94,7 @@ data_read_quietly(struct cmd_call *call, const struct store_key *key)
     struct object *object = store_get(call->store, key, touch, call->wall_ms);
 
     if (UNLIKELY(call->env->limits.has_read_rules) &&
-        cmd_hides_held(call, object))
+        cmd_hides_kept(call, object))
         object = NULL;
     metric_add(object != NULL ? &metrics->keyspace_hits
                               : &metrics->keyspace_misses,

@@ -279,7 +279,7 @@ cmd_env_refresh(struct cmd_env *env)
 }
 
 void
-cmd_expect_held_keys(struct cmd_shared *shared)
+cmd_expect_kept_keys(struct cmd_shared *shared)
 {
     uint32_t i;
 

@@ -10,7 +10,7 @@
 #include "storage/store/replicate.h"
 
 bool
-cmd_hides_held(const struct cmd_call *call, const struct object *object)
+cmd_hides_kept(const struct cmd_call *call, const struct object *object)
 {
     return object != NULL && object_is_expired(object, call->wall_ms) &&
            !(call->spec->flags & CMD_WRITE) &&
@@ -29,7 +29,7 @@ peek_by_rules(struct cmd_call *call, const struct store_key *key,
         touch |= STORE_NO_TOUCH;
     object =
         store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
-    return cmd_hides_held(call, object) ? NULL : object;
+    return cmd_hides_kept(call, object) ? NULL : object;
 }
 
 struct object *

@@ -98,10 +98,10 @@ static void
 unsubscribe_all(struct cmd_call *call, enum topic_kind kind,
                 struct topic_holder *holder)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
     if (holder->counts[kind] == 0) unsubscribe(call, kind, NULL, NULL);
-    CHAIN_FOR_SAFE(link, next, &holder->interests) {
+    DLIST_FOR_SAFE(link, next, &holder->interests) {
         struct interest *interest = INTEREST_IN_HOLDER(link);
 
         if (interest->topic->kind == kind)

@@ -12,9 +12,9 @@ subscriber_of(struct cmd_env *env, struct client *client)
     subscriber->client = client;
     subscriber->reader = hub_reader_new(&client->in_hub);
     holder_init(&subscriber->topics, false);
-    chain_init(&subscriber->in_confirming);
-    chain_init(&subscriber->in_stale);
-    chain_append(&env->subscribers, &subscriber->in_env);
+    dlist_init(&subscriber->in_confirming);
+    dlist_init(&subscriber->in_stale);
+    dlist_append(&env->subscribers, &subscriber->in_env);
     return subscriber;
 }
 
@@ -23,8 +23,8 @@ subscriber_free(struct cmd_env *env, struct client *client)
 {
     if (client->subscriber == NULL) return;
     (void)subscriber_reset(env, client);
-    chain_remove(&client->subscriber->in_env);
-    chain_remove(&client->subscriber->in_confirming);
+    dlist_remove(&client->subscriber->in_env);
+    dlist_remove(&client->subscriber->in_confirming);
     hub_reader_free(env->shared->hub, client->subscriber->reader);
     mem_free(client->subscriber);
     client->subscriber = NULL;
@@ -93,9 +93,9 @@ subscriber_remove(struct cmd_env *env, struct client *client,
 static void
 remove_from(struct cmd_env *env, struct client *client, enum topic_kind first)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &client->subscriber->topics.interests) {
+    DLIST_FOR_SAFE(link, next, &client->subscriber->topics.interests) {
         if (INTEREST_IN_HOLDER(link)->topic->kind >= first)
             subscriber_remove(env, client, INTEREST_IN_HOLDER(link));
     }
@@ -110,7 +110,7 @@ subscriber_stop_tracking(struct cmd_env *env, struct client *client)
     remove_from(env, client, TOPIC_PREFIX);
     hub_reader_free(env->shared->hub, subscriber->reader);
     subscriber->reader = hub_reader_new(&client->in_hub);
-    chain_remove(&subscriber->in_stale);
+    dlist_remove(&subscriber->in_stale);
     subscriber->tracking = 0;
     subscriber->redirect = subscriber->caching_for = 0;
 }

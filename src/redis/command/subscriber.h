@@ -22,10 +22,10 @@ enum tracking_flag {
 
 struct subscriber {
     struct topic_holder topics;
-    struct chain in_env;
+    struct dlist in_env;
     struct client *client;
     /* While a reply waits for other nodes; node/messages/messages.c. */
-    struct chain in_confirming;
+    struct dlist in_confirming;
     uint64_t ticket;
     /* Of the last subscription that has run ahead of that reply, or 0. The held
      * output from `later_at` on waits for this one. */
@@ -34,7 +34,7 @@ struct subscriber {
     /* Its own messages, and how its output waits for them. */
     struct hub_receipt receipt;
     enum hub_wait wait;
-    struct chain in_awaiting; /* with HOLD_ARRIVAL */
+    struct dlist in_awaiting; /* with DELAY_ARRIVAL */
     /* With CLIENT_TRACKING. */
     struct hub_reader *reader; /* owned */
     uint32_t tracking;         /* enum tracking_flag */
@@ -42,7 +42,7 @@ struct subscriber {
     uint64_t caching_for; /* the client's command that CLIENT CACHING meant */
     uint64_t tracking_since; /* the ticket of CLIENT TRACKING ON */
     /* While it has stale keys; service/pushes.c. */
-    struct chain in_stale;
+    struct dlist in_stale;
     int64_t named_ms;    /* when it last took names */
     uint32_t name_steps; /* how often */
     /* The other nodes whose clients redirect to it: a bit for each number,

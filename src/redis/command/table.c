@@ -14,7 +14,7 @@
  */
 #include "redis/command/cmd_batch.h"
 #include "redis/command/families.h"
-#include "redis/command/rank.h"
+#include "redis/command/precedence.h"
 #include "redis/command/server/ring/view.h"
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
@@ -246,7 +246,7 @@ cmd_table_init(void)
             copy->key_shape = key_shape(row);
             copy->batching = (uint8_t)cmd_batch_class_of(copy);
             copy->is_repeatable = cmd_batch_is_repeatable(copy);
-            copy->rank = (uint8_t)rank_of_row(copy);
+            copy->precedence = (uint8_t)precedence_of_row(copy);
             copy->parent = NULL;
             copy->run_here = row->run;
             if (row->view != CMD_VIEW_NONE) copy->run = view_run;

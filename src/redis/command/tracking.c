@@ -137,11 +137,11 @@ own_prefixes(const struct client *client, uint32_t *count)
 {
     struct bytes *prefixes = mem_must_array(
         NULL, subscriber_count(client, TOPIC_PREFIX) + 1, sizeof(*prefixes));
-    struct chain *link;
+    struct dlist *link;
 
     *count = 0;
     if (client->subscriber == NULL) return prefixes;
-    CHAIN_FOR(link, &client->subscriber->topics.interests) {
+    DLIST_FOR(link, &client->subscriber->topics.interests) {
         const struct topic *topic = INTEREST_IN_HOLDER(link)->topic;
 
         if (topic->kind == TOPIC_PREFIX) prefixes[(*count)++] = topic->name;

@@ -139,9 +139,9 @@ arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 bool
 arrival_is_expected(const struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
 
         if (hub_peer_is_present(peer) && peer->lane_end > peer->feed.acked)
@@ -173,11 +173,11 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
 {
     uint64_t missing = 0;
     bool must_wait = false;
-    struct chain *link;
+    struct dlist *link;
 
     if (receipt->peers == 0) return true;
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         if (!(receipt->peers & hub_peer_bit(peer))) continue;
@@ -186,7 +186,7 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
             must_wait |= is_awaited(peer, wait);
             if (!is_awaited(peer, wait)) debts_incur(hub, peer);
         }
-        if (debts_hold_replies(hub, peer, receipt->serial)) {
+        if (debts_delay_replies(hub, peer, receipt->serial)) {
             missing |= hub_peer_bit(peer);
             must_wait = true;
         }

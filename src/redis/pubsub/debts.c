@@ -81,14 +81,14 @@ debts_incur(struct hub *hub, struct hub_peer *peer)
 {
     struct peer_debt *debt = &peer->debt;
     bool is_new = peer->is_member && debt->owed != DEBT_MESSAGES;
-    struct chain *link;
+    struct dlist *link;
 
     incur(hub, peer, DEBT_MESSAGES);
     if (!is_new) return;
     /* The file may still have an earlier debt, with other channels. */
     if (debt->saving == DEBT_MESSAGES) debt->saving = DEBT_EVENTS;
     if (debt->saved == DEBT_MESSAGES) debt->saved = DEBT_EVENTS;
-    CHAIN_FOR(link, &peer->interests.interests) {
+    DLIST_FOR(link, &peer->interests.interests) {
         const struct interest *interest = INTEREST_IN_HOLDER(link);
         const struct topic *topic = interest->topic;
 
@@ -111,7 +111,7 @@ debts_incur_message(struct hub *hub, struct hub_peer *peer,
 {
     debts_incur(hub, peer);
     debts_note_message(hub, peer, channel);
-    if (!debts_hold_replies(hub, peer, hub->item_serial)) return;
+    if (!debts_delay_replies(hub, peer, hub->item_serial)) return;
     receipt->serial = hub->item_serial;
     receipt->peers |= hub_peer_bit(peer);
 }
@@ -121,11 +121,11 @@ debts_incur_unknown(struct hub *hub, struct bytes channel,
                     struct hub_receipt *receipt)
 {
     int64_t now_ms = awake_ms(hub);
-    struct chain *link;
+    struct dlist *link;
 
     if (LIKELY(now_ms < hub->debts.trusted_until_ms) && !hub->waking.is_on)
         return;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         if (hub->waking.is_on || now_ms >= trusted_until_ms(PEER_OF(link)))
             debts_incur_message(hub, PEER_OF(link), channel, receipt);
     }
@@ -135,9 +135,9 @@ void
 debts_update_trust(struct hub *hub)
 {
     int64_t until_ms = INT64_MAX;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
 
         if (peer->is_member && trusted_until_ms(peer) < until_ms)
@@ -197,12 +197,12 @@ int64_t
 debts_review(struct hub *hub, int64_t now_ms)
 {
     uint64_t next_ms = INT64_MAX;
-    struct chain *link;
+    struct dlist *link;
 
     if (hub->is_joining) return INT64_MAX;
-    if (hub_has_events(hub) && !chain_is_empty(&hub->peers))
+    if (hub_has_events(hub) && !dlist_is_empty(&hub->peers))
         hub_open_feeds(hub);
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         next_ms =
             min_u64(next_ms, (uint64_t)review(hub, PEER_OF(link), now_ms));
     return (int64_t)next_ms;
@@ -211,10 +211,10 @@ debts_review(struct hub *hub, int64_t now_ms)
 void
 hub_settle_debts(struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         if (!hub->is_joining && is_paid(PEER_OF(link)))
             settle(hub, PEER_OF(link));
     }
@@ -230,7 +230,7 @@ hub_load_debts(struct hub *hub, struct bytes file)
 
     if (file.size == 0) return;
     lock_take(&hub->lock);
-    ASSERT(chain_is_empty(&hub->peers));
+    ASSERT(dlist_is_empty(&hub->peers));
     memset(former, 0xff, sizeof(*former));
     if (file.size == sizeof(*former)) memcpy(former, file.data, file.size);
     if (has_bit(former->nodes, 0)) hub->debts.channels = former->channels;
@@ -247,12 +247,12 @@ hub_begin_saving_debts(struct hub *hub, struct hub_debts_file *file)
 {
     uint8_t *nodes = file->nodes;
     enum debt_kind most = DEBT_NONE;
-    struct chain *link;
+    struct dlist *link;
 
     if (!atomic_exchange(&hub->signals->must_save, false)) return false;
     memset(nodes, 0xff, HUB_DEBTS_BYTES);
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
         struct peer_debt *debt = &peer->debt;
 
@@ -279,10 +279,10 @@ hub_begin_saving_debts(struct hub *hub, struct hub_debts_file *file)
 void
 hub_end_saving_debts(struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         PEER_OF(link)->debt.saved = PEER_OF(link)->debt.saving;
     hub->debts.is_saving_growth = false;
     hub->debts.saved_serial = hub->debts.saving_serial;

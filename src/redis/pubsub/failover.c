@@ -82,10 +82,10 @@ may_have_led_unseen(const struct hub *hub, const struct hub_peer *peer)
 static void
 close_its_topics(struct hub *hub, const struct hub_peer *peer)
 {
-    struct chain *link;
+    struct dlist *link;
 
     for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
-        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+        DLIST_FOR(link, &hub->topics.kinds[kind]) {
             if (TOPIC_OF(link)->senders & failover_bit(peer))
                 loss_close_topic(hub, TOPIC_OF(link), 0,
                                  served_ticket(hub, peer));
@@ -97,9 +97,9 @@ close_its_topics(struct hub *hub, const struct hub_peer *peer)
 static void
 clear_its_topics(struct hub *hub, const struct hub_peer *peer)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *other = PEER_OF(link);
 
         if (other != peer && other->is_member &&
@@ -107,7 +107,7 @@ clear_its_topics(struct hub *hub, const struct hub_peer *peer)
             return;
     }
     for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
-        CHAIN_FOR(link, &hub->topics.kinds[kind])
+        DLIST_FOR(link, &hub->topics.kinds[kind])
             TOPIC_OF(link)->senders &= ~failover_bit(peer);
     }
 }
@@ -210,9 +210,9 @@ failover_ticket(const struct hub *hub, const struct hub_peer *sender,
 {
     uint64_t ticket =
         now_ms < hub->failover.until_ms ? hub->failover.ticket : 0;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
         bool has_failed = !peer->run.is_stopping &&
                           (peer->reach != HUB_REACHABLE ||
@@ -252,9 +252,9 @@ hub_note_run(struct hub *hub, uint32_t node, struct hub_run run,
 static bool
 has_old_peer(const struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         if (PEER_OF(link)->reach != HUB_SILENT && PEER_OF(link)->run.is_old)
             return true;
     }
@@ -278,14 +278,14 @@ void
 hub_set_primaries(struct hub *hub, const bool leads[], bool are_elected,
                   int64_t now_ms)
 {
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
     late_note_writes(hub, now_ms);
     hub->leads = leads[hub->self];
     if (!are_elected || hub->leaderless_ms == INT64_MAX)
         hub->leaderless_ms = are_elected ? now_ms : INT64_MAX;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         if (!are_elected && !leads[peer->node]) continue;

@@ -37,9 +37,9 @@ find_excess(const struct hub *hub, const struct hub_peer *to, size_t bytes)
 {
     uint64_t messages = 0, memory = 0, most = 0;
     struct hub_peer *largest = NULL;
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
         size_t more = peer == to ? bytes : 0;
         uint64_t size = feed_backlog(&peer->feed) + more;
@@ -79,10 +79,10 @@ uint64_t
 hub_feed_bytes(struct hub *hub)
 {
     uint64_t bytes = 0;
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         bytes += memory_of(&PEER_OF(link)->feed, 0);
     /* The least that they may hold can all be in flight. */
     bytes = min_u64(bytes, max_u64(hub->feed_budget, 3 * (size_t)LEAST_BYTES));

@@ -13,15 +13,15 @@ enum { TRIM_KEYS = 10 * 1000, STALE_KEYS = 256 /* in one step */ };
 static void
 drain_retired(struct hub *hub, uint64_t budget)
 {
-    while (!chain_is_empty(&hub->retired)) {
+    while (!dlist_is_empty(&hub->retired)) {
         struct hub_reader *reader =
             CONTAINER_OF(hub->retired.next, struct hub_reader, in_retired);
-        struct chain *keys = &reader->keys.interests;
+        struct dlist *keys = &reader->keys.interests;
 
-        for (; budget > 0 && !chain_is_empty(keys); budget--)
+        for (; budget > 0 && !dlist_is_empty(keys); budget--)
             topics_remove(&hub->tracked, INTEREST_IN_HOLDER(keys->next));
-        if (!chain_is_empty(keys)) return;
-        chain_remove(&reader->in_retired);
+        if (!dlist_is_empty(keys)) return;
+        dlist_remove(&reader->in_retired);
         mem_free(reader);
     }
 }
@@ -43,10 +43,10 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     hub->feed_budget = UINT64_MAX;
     topics_init(&hub->topics, &hub->key);
     topics_init(&hub->tracked, &hub->key);
-    chain_init(&hub->peers);
-    chain_init(&hub->retired);
-    chain_init(&hub->lanes);
-    chain_init(&hub->publishing);
+    dlist_init(&hub->peers);
+    dlist_init(&hub->retired);
+    dlist_init(&hub->lanes);
+    dlist_init(&hub->publishing);
     for (i = 0; i < worker_count; i++)
         holder_init(&hub->workers[i].interests, false);
     atomic_store(&signals->confirmed, hub->ticket);
@@ -57,12 +57,12 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
 void
 hub_free(struct hub *hub)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
     uint32_t i;
 
     waking_end(hub);
     drain_retired(hub, UINT64_MAX);
-    CHAIN_FOR_SAFE(link, next, &hub->peers) {
+    DLIST_FOR_SAFE(link, next, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         topics_remove_holder(&hub->topics, &peer->interests);
@@ -70,7 +70,7 @@ hub_free(struct hub *hub)
         buf_deinit(&peer->marks);
         mem_free(peer);
     }
-    ASSERT(chain_is_empty(&hub->lanes) && hub->lane_bytes == 0);
+    ASSERT(dlist_is_empty(&hub->lanes) && hub->lane_bytes == 0);
     ASSERT(hub->topics.bytes + hub->tracked.bytes + hub->clients.count == 0);
     for (i = 0; i < hub->worker_count; i++)
         buf_deinit(&hub->workers[i].queue);
@@ -135,13 +135,13 @@ change_interest(struct hub *hub, struct interest *interest, bool is_added)
     struct item item = {.type = ITEM_INTEREST,
                         .tag = (uint8_t)topic->kind,
                         .name = topic->name};
-    struct chain *link;
+    struct dlist *link;
 
     interest->count += is_added ? 1 : UINT64_MAX;
     item.number = hub_route_count(topic, true);
     if (is_added && item.number == 1) hub->local_topics[topic->kind]++;
     if (item.number == 0) hub->local_topics[topic->kind]--;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         item.client = PEER_OF(link)->run.echo;
         hub_route_to_peer(hub, PEER_OF(link), &item);
     }
@@ -189,7 +189,7 @@ hub_ticket(struct hub *hub, uint32_t worker)
     uint64_t ticket = 0;
 
     lock_take(&hub->lock);
-    if (hub->is_joining || !chain_is_empty(&hub->peers)) {
+    if (hub->is_joining || !dlist_is_empty(&hub->peers)) {
         ticket = hub->workers[worker].ticket = ++hub->ticket;
         hub->is_active = true;
         hub_route_ship_soon(hub);
@@ -206,7 +206,7 @@ trim(struct hub *hub, uint64_t most, uint32_t budget)
     struct topics *tracked = &hub->tracked;
 
     /* These make room too, and cost no client its cached key. */
-    if (!chain_is_empty(&hub->retired)) {
+    if (!dlist_is_empty(&hub->retired)) {
         drain_retired(hub, budget);
         return;
     }
@@ -235,8 +235,8 @@ hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
         /* The stale keys must stay at the front. */
         interest->count = 1;
         interest->mark = reader->epoch;
-        chain_remove(&interest->in_holder);
-        chain_append(&reader->keys.interests, &interest->in_holder);
+        dlist_remove(&interest->in_holder);
+        dlist_append(&reader->keys.interests, &interest->in_holder);
     }
     trim(hub, most, 2);
     lock_drop(&hub->lock);
@@ -261,7 +261,7 @@ hub_reader_free(struct hub *hub, struct hub_reader *reader)
     reader->client = &nobody;
     reader->skips_own = false;
     reader->forgotten_below = ++reader->epoch;
-    chain_insert_after(&hub->retired, &reader->in_retired);
+    dlist_insert_after(&hub->retired, &reader->in_retired);
     drain_retired(hub, min_u64(reader->keys.counts[TOPIC_KEY], TRIM_KEYS));
     lock_drop(&hub->lock);
 }
@@ -282,7 +282,7 @@ take_one_stale(struct hub *hub, struct hub_reader *reader, struct buf *notices,
     struct item notice = {.type = ITEM_NOTICE, .tag = NOTICE_OWN_KEY};
     struct interest *oldest;
 
-    if (chain_is_empty(&reader->keys.interests)) return HUB_STALE_NONE;
+    if (dlist_is_empty(&reader->keys.interests)) return HUB_STALE_NONE;
     oldest = INTEREST_IN_HOLDER(reader->keys.interests.next);
     if (oldest->mark == reader->epoch) return HUB_STALE_NONE;
     notice.name = oldest->topic->name;
@@ -332,11 +332,11 @@ uint64_t
 hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
 {
     uint64_t count = hub_subscribers(hub, kind, channel, false);
-    struct chain *link;
+    struct dlist *link;
 
     if (kind != TOPIC_CHANNEL) return count;
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
+    DLIST_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
         if (glob_match(TOPIC_OF(link)->name, channel, false))
             count += hub_route_count(TOPIC_OF(link), false);
     }
@@ -347,7 +347,7 @@ hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
 bool
 hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
 {
-    struct chain *link;
+    struct dlist *link;
     struct hub_receipt unsaved = {0};
     bool is_unknown, has_topic;
 
@@ -355,11 +355,11 @@ hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
     hub->item_serial++;
     debts_incur_unknown(hub, channel, &unsaved);
     is_unknown = hub->is_joining || unsaved.peers != 0;
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         is_unknown |= PEER_OF(link)->reach != HUB_SILENT &&
                       PEER_OF(link)->seen_ticket == 0;
     has_topic = topics_find(&hub->topics, kind, channel) != NULL;
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
+    DLIST_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
         has_topic |= kind == TOPIC_CHANNEL &&
                      glob_match(TOPIC_OF(link)->name, channel, false);
     if (!is_unknown && !has_topic) late_note_message(hub, channel);
@@ -371,11 +371,11 @@ uint64_t
 hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
          void (*visit)(void *self, struct bytes name), void *self)
 {
-    struct chain *link;
+    struct dlist *link;
     uint64_t count = 0;
 
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+    DLIST_FOR(link, &hub->topics.kinds[kind]) {
         if (hub_route_count(TOPIC_OF(link), is_local) == 0) continue;
         count++;
         if (visit != NULL) visit(self, TOPIC_OF(link)->name);
@@ -443,7 +443,7 @@ hub_send(struct hub *hub, struct bytes items, struct hub_route route)
 
     lock_take(&hub->lock);
     while (item_read(&items, &item) == ITEM_READ) {
-        if (UNLIKELY(hub->waking.is_on) && waking_holds(hub, &item, &route)) {
+        if (UNLIKELY(hub->waking.is_on) && waking_delays(hub, &item, &route)) {
             sent.is_congested = true; /* so that its successors wait too */
             if (item.type != ITEM_MESSAGE) continue;
             hub->item_serial++;

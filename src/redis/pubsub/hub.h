@@ -24,7 +24,7 @@ struct hub_reader {
     uint64_t forgotten_below; /* the client has dropped the keys of those */
     const struct hub_client *client;
     _Atomic bool skips_own; /* NOLOOP */
-    struct chain in_retired;
+    struct dlist in_retired;
 };
 
 struct hub *hub_new(uint32_t worker_count, const uint8_t hash_seed[32],

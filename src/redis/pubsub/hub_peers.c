@@ -35,10 +35,10 @@ update_signals(struct hub *hub)
     uint64_t before = atomic_load(&hub->signals->confirmed);
     uint64_t confirmed = hub->is_joining ? 0 : hub->ticket;
     bool is_synced = !hub->is_joining, lacks_subscribers = false;
-    struct chain *link;
+    struct dlist *link;
     uint32_t i;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
 
         if (is_awaited(peer) ||
@@ -47,7 +47,7 @@ update_signals(struct hub *hub)
         if (!is_awaited(peer)) continue;
         is_synced &= peer->seen_ticket > 0;
         lacks_subscribers |= peer->seen_ticket == 0 &&
-                             !chain_is_empty(&peer->interests.interests);
+                             !dlist_is_empty(&peer->interests.interests);
     }
     hub->lacks_subscribers = lacks_subscribers;
     debts_update_trust(hub);
@@ -57,7 +57,7 @@ update_signals(struct hub *hub)
         atomic_store(&hub->signals->is_synced, is_synced);
     if (confirmed <= before) return;
     atomic_store(&hub->signals->confirmed, confirmed);
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         if (PEER_OF(link)->is_overdue && may_trust_this_node(PEER_OF(link)))
             PEER_OF(link)->run.overdue_ticket = confirmed;
     }
@@ -162,7 +162,7 @@ report_former_run(struct hub *hub, struct hub_peer *peer)
 static void
 write_snapshot(struct hub *hub, struct hub_peer *peer)
 {
-    struct chain *link;
+    struct dlist *link;
     uint32_t kind;
 
     peer->opened_ticket = atomic_load(&hub->signals->confirmed);
@@ -175,7 +175,7 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
     }
     if (peer->debt.inherited != DEBT_NONE) report_former_run(hub, peer);
     for (kind = 0; kind < TOPIC_KEY; kind++) {
-        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+        DLIST_FOR(link, &hub->topics.kinds[kind]) {
             struct item item = {.type = ITEM_INTEREST,
                                 .tag = (uint8_t)kind,
                                 .number = hub_route_count(TOPIC_OF(link), true),
@@ -210,9 +210,9 @@ set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
 static void
 end_joining(struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         peer->is_new |= peer->is_late && peer->reach != HUB_REACHABLE;
@@ -227,7 +227,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     const struct hub_member *members = ring->members;
     const struct hub_member *by_node[RING_NUMBERS] = {NULL};
     bool has_far_peer = false;
-    struct chain *link;
+    struct dlist *link;
     uint32_t i;
 
     lock_take(&hub->lock);
@@ -242,7 +242,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
         has_far_peer |= members[i].is_far;
     }
     hub->has_far_peer = has_far_peer;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
         const struct hub_member *member = by_node[peer->node];
 
@@ -260,11 +260,11 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
 static void
 wake(struct hub *hub, int64_t now_ms)
 {
-    struct chain *link;
+    struct dlist *link;
 
     waking_begin(hub, now_ms);
     hub->ticket++;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         if (peer->wake_ticket != 0 ||
@@ -349,11 +349,11 @@ take_gap(struct hub *hub, const struct hub_peer *peer, const struct item *gap,
 void
 hub_send_gap(struct hub *hub, const struct item *gap, int64_t now_ms)
 {
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
     take_gap(hub, NULL, gap, now_ms);
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
         if (!is_scope(gap->tag)) break; /* its channel has decided */
@@ -612,7 +612,7 @@ int64_t
 hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
 {
     uint64_t next_ms = INT64_MAX;
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
     late_note_writes(hub, time.now_ms);
@@ -621,7 +621,7 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
         hub->primary.until_ms = time.now_ms + FEED_LEASE_MS + FEED_SILENCE_MS;
     if (time.now_ms > hub->primary.until_ms)
         hub->primary.generation = hub->primary.tenure = 0;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
         int64_t now_ms = time.now_ms;
 

@@ -22,7 +22,7 @@ hub_add_peer(struct hub *hub, uint32_t node, struct hub_time time)
     peer->is_new = true;
     peer->debt = debts_inherit(hub, node);
     holder_init(&peer->interests, true);
-    chain_append(&hub->peers, &peer->in_hub);
+    dlist_append(&hub->peers, &peer->in_hub);
     feed_restart(&peer->feed, time.now_ms, time.wall_us);
     return peer;
 }
@@ -61,9 +61,9 @@ hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
 void
 hub_route_to_peers(struct hub *hub, const struct item *item)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         hub_route_to_peer(hub, PEER_OF(link), item);
 }
 
@@ -113,11 +113,11 @@ peer_of(const struct interest *interest)
 uint64_t
 hub_route_count(const struct topic *topic, bool is_local)
 {
-    struct chain *link;
+    struct dlist *link;
     uint64_t count = 0;
 
     if (topic == NULL) return 0;
-    CHAIN_FOR(link, &topic->interests) {
+    DLIST_FOR(link, &topic->interests) {
         const struct interest *interest = INTEREST_IN_TOPIC(link);
 
         if (!interest->holder->is_remote ||
@@ -190,10 +190,10 @@ static void
 deliver(struct hub *hub, const struct topic *topic,
         const struct delivery *delivery)
 {
-    struct chain *link;
+    struct dlist *link;
 
     if (topic == NULL) return;
-    CHAIN_FOR(link, &topic->interests) {
+    DLIST_FOR(link, &topic->interests) {
         struct interest *interest = INTEREST_IN_TOPIC(link);
         bool is_remote = interest->holder->is_remote;
 
@@ -238,7 +238,7 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
 {
     const struct item *item = delivery->item;
     enum topic_kind kind = (enum topic_kind)item->tag;
-    struct chain *link;
+    struct dlist *link;
 
     if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
     hub->item_serial++;
@@ -247,7 +247,7 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
     if (delivery->is_awaited && !delivery->route->is_local)
         debts_incur_unknown(hub, item->name, &delivery->sent->receipt);
     if (kind == TOPIC_SHARD) return;
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
+    DLIST_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
         if (glob_match(TOPIC_OF(link)->name, item->name, false))
             deliver(hub, TOPIC_OF(link), delivery);
     }
@@ -347,7 +347,7 @@ hub_route_dropped(struct hub *hub, struct bytes items, uint32_t types)
 void
 hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer)
 {
-    struct chain *head = &key->interests, *link = head->next;
+    struct dlist *head = &key->interests, *link = head->next;
     bool is_last = false;
 
     while (!is_last) { /* the last removal frees the head */
@@ -374,13 +374,13 @@ route_invalidation(struct hub *hub, const struct delivery *delivery)
 {
     struct bytes name = delivery->item->name;
     struct topic *key = topics_find(&hub->tracked, TOPIC_KEY, name);
-    struct chain *link;
+    struct dlist *link;
 
     hub->item_serial++;
     if (key != NULL) hub_route_invalidate(hub, key, delivery->route->writer);
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_ANY_KEY])
+    DLIST_FOR(link, &hub->topics.kinds[TOPIC_ANY_KEY])
         deliver(hub, TOPIC_OF(link), delivery);
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PREFIX]) {
+    DLIST_FOR(link, &hub->topics.kinds[TOPIC_PREFIX]) {
         struct bytes prefix = TOPIC_OF(link)->name;
 
         if (prefix.size <= name.size &&
@@ -433,12 +433,12 @@ hub_route_flush_feed(struct hub *hub, enum flush_cause cause,
 static void
 route_flush(struct hub *hub, const struct delivery *delivery)
 {
-    struct chain *link;
+    struct dlist *link;
 
     if (delivery->item->tag > FLUSH_MISSED) return;
     hub_route_flush(hub, (enum flush_cause)delivery->item->tag, 0);
     hub->item_serial++;
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         if (hub_route_is_tracking(&PEER_OF(link)->interests))
             deliver_to_peer(hub, PEER_OF(link), delivery);
     }

@@ -68,7 +68,7 @@ struct late_table {
 
 struct hub_peer {
     struct topic_holder interests; /* first */
-    struct chain in_hub;
+    struct dlist in_hub;
     uint32_t node;
     enum hub_reach reach;
     struct feed feed;
@@ -104,7 +104,7 @@ struct hub {
     struct hub_signals *signals;
     struct topics topics, tracked;
     struct hash_index clients;
-    struct chain peers;
+    struct dlist peers;
     struct hub_peer *by_node[RING_NUMBERS];
     uint32_t self;
     _Atomic uint32_t events;
@@ -118,8 +118,8 @@ struct hub {
     struct buf head;    /* of the item that is being put into a feed */
     uint64_t feed_budget; /* see hub_limit_feeds() */
     struct buf setting;   /* of the last hub_announce() */
-    struct chain retired; /* freed readers that still have keys */
-    struct chain lanes;
+    struct dlist retired; /* freed readers that still have keys */
+    struct dlist lanes;
     size_t lane_bytes;         /* of filled places */
     uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
     _Atomic uint64_t progress; /* see lanes_progress() */
@@ -129,7 +129,7 @@ struct hub {
     /* By then, a peer with subscribers has opened its feed by itself. */
     _Atomic int64_t unheard_until_ms;
     _Atomic int64_t started_until_ms; /* the same, after this node's start */
-    struct chain publishing;          /* places with messages */
+    struct dlist publishing;          /* places with messages */
     struct {
         uint64_t generation, tenure;
         uint64_t ticket;  /* hub.ticket when its first message came */
@@ -276,8 +276,8 @@ struct peer_debt debts_inherit(const struct hub *hub, uint32_t node);
 /* Return true while the messages up to that serial are neither at the peer nor
  * saved as a debt. */
 static inline bool
-debts_hold_replies(const struct hub *hub, const struct hub_peer *peer,
-                   uint64_t serial)
+debts_delay_replies(const struct hub *hub, const struct hub_peer *peer,
+                    uint64_t serial)
 {
     if (peer->debt.owed != DEBT_MESSAGES || peer->feed.acked >= peer->debt.end)
         return false;
@@ -292,13 +292,13 @@ void feed_budget_make_room(struct hub *hub, const struct hub_peer *to,
                            size_t bytes);
 
 void waking_begin(struct hub *hub, int64_t now_ms);
-/* Send all that is held. */
+/* Send all that is delayed. */
 void waking_end(struct hub *hub);
-/* End the hold if it is time. `is_synced` is as the feeds have it. */
+/* End the delay if it is time. `is_synced` is as the feeds have it. */
 void waking_review(struct hub *hub, bool is_synced);
-/* During the hold: return true if the item is kept until its end. */
-bool waking_holds(struct hub *hub, const struct item *item,
-                  const struct hub_route *route);
+/* During the delay: return true if the item is kept until its end. */
+bool waking_delays(struct hub *hub, const struct item *item,
+                   const struct hub_route *route);
 /* Send the filled places at the front of each lane. */
 void lanes_advance_all(struct hub *hub);
 

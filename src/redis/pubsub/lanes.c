@@ -9,14 +9,14 @@
 #include "redis/pubsub/hub_state.h"
 
 struct lane {
-    struct chain in_hub, places;
+    struct dlist in_hub, places;
     uint64_t set;
 };
 
 struct lane_place {
     struct hub *hub;
     struct lane *lane; /* NULL: it has been sent */
-    struct chain in_lane, in_publishing;
+    struct dlist in_lane, in_publishing;
     struct lane_author author; /* zero: it has no messages */
     struct buf items;          /* not empty: it is filled */
     uint32_t users, types;
@@ -27,9 +27,9 @@ struct lane_place {
 static struct lane *
 find_lane(const struct hub *hub, uint64_t set)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->lanes) {
+    DLIST_FOR(link, &hub->lanes) {
         struct lane *lane = CONTAINER_OF(link, struct lane, in_hub);
 
         if (lane->set == set) return lane;
@@ -49,10 +49,10 @@ lanes_reserve(struct hub *hub, uint64_t set)
     if ((place->lane = find_lane(hub, set)) == NULL) {
         place->lane = mem_must(sizeof(*place->lane));
         place->lane->set = set;
-        chain_init(&place->lane->places);
-        chain_append(&hub->lanes, &place->lane->in_hub);
+        dlist_init(&place->lane->places);
+        dlist_append(&hub->lanes, &place->lane->in_hub);
     }
-    chain_append(&place->lane->places, &place->in_lane);
+    dlist_append(&place->lane->places, &place->in_lane);
     lock_drop(&hub->lock);
     return place;
 }
@@ -61,7 +61,7 @@ static void
 free_if_unused(struct lane_place *place)
 {
     if (place->users > 0 || place->lane != NULL) return;
-    if (place->author.tenure != 0) chain_remove(&place->in_publishing);
+    if (place->author.tenure != 0) dlist_remove(&place->in_publishing);
     mem_free(place);
 }
 
@@ -78,7 +78,7 @@ send_place(struct hub *hub, struct lane_place *place, struct bytes items)
         }
         hub_route_item(hub, &item, &route, &place->sent);
     }
-    chain_remove(&place->in_lane);
+    dlist_remove(&place->in_lane);
     place->lane = NULL;
     if (place->users > 1 || place->items.used > 0) arrival_wake(hub);
 }
@@ -86,9 +86,9 @@ send_place(struct hub *hub, struct lane_place *place, struct bytes items)
 static void
 advance(struct hub *hub, struct lane *lane)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &lane->places) {
+    DLIST_FOR_SAFE(link, next, &lane->places) {
         struct lane_place *place =
             CONTAINER_OF(link, struct lane_place, in_lane);
 
@@ -98,16 +98,16 @@ advance(struct hub *hub, struct lane *lane)
         buf_deinit(&place->items);
         free_if_unused(place);
     }
-    chain_remove(&lane->in_hub);
+    dlist_remove(&lane->in_hub);
     mem_free(lane);
 }
 
 void
 lanes_advance_all(struct hub *hub)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &hub->lanes)
+    DLIST_FOR_SAFE(link, next, &hub->lanes)
         advance(hub, CONTAINER_OF(link, struct lane, in_hub));
 }
 
@@ -227,12 +227,12 @@ lanes_dropped(const struct hub *hub)
 bool
 lanes_have_messages(struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
     bool has_any;
 
     lock_take(&hub->lock);
     has_any = arrival_is_expected(hub);
-    CHAIN_FOR(link, &hub->publishing) {
+    DLIST_FOR(link, &hub->publishing) {
         if (has_any) break;
         has_any =
             CONTAINER_OF(link, struct lane_place, in_publishing)->lane != NULL;
@@ -248,7 +248,7 @@ lanes_add_messages(struct lane_place *place, struct lane_author author)
     lock_take(&place->hub->lock);
     place->author = author;
     place->types |= ITEM_BIT(ITEM_MESSAGE);
-    chain_append(&place->hub->publishing, &place->in_publishing);
+    dlist_append(&place->hub->publishing, &place->in_publishing);
     lock_drop(&place->hub->lock);
 }
 
@@ -256,10 +256,10 @@ struct lane_place *
 lanes_join(struct hub *hub, uint64_t request)
 {
     struct lane_place *found = NULL;
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&hub->lock);
-    CHAIN_FOR(link, &hub->publishing) {
+    DLIST_FOR(link, &hub->publishing) {
         struct lane_place *place =
             CONTAINER_OF(link, struct lane_place, in_publishing);
 
@@ -295,13 +295,13 @@ lanes_progress(const struct hub *hub)
 bool
 hub_is_congested(struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
     bool is_congested;
 
     lock_take(&hub->lock);
     is_congested =
         hub_route_has_full_queue(hub) || hub->lane_bytes > HUB_SOFT_BYTES;
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         is_congested |= hub_route_is_congested(PEER_OF(link));
     lock_drop(&hub->lock);
     return is_congested;

@@ -31,7 +31,7 @@ late_note_message(struct hub *hub, struct bytes channel)
 {
     struct late_table *table = &hub->late;
 
-    if (chain_is_empty(&hub->peers)) return;
+    if (dlist_is_empty(&hub->peers)) return;
     if (hub_is_event_channel(channel)) {
         table->event = hub->item_serial;
         return;

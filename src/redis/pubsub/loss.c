@@ -24,10 +24,10 @@ loss_of(const struct topic *topic, uint64_t ticket)
 void
 loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
     peer->gap_end = peer->gap_end > acked ? HUB_DISCARDED : 0;
-    CHAIN_FOR_SAFE(link, next, &peer->interests.interests) {
+    DLIST_FOR_SAFE(link, next, &peer->interests.interests) {
         struct interest *interest = INTEREST_IN_HOLDER(link);
 
         interest->count = 0;
@@ -42,9 +42,9 @@ loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked)
 void
 loss_report(struct hub *hub, struct hub_peer *peer)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &peer->interests.interests) {
+    DLIST_FOR(link, &peer->interests.interests) {
         struct interest *interest = INTEREST_IN_HOLDER(link);
         struct item loss = loss_of(interest->topic, 0);
 
@@ -59,9 +59,9 @@ loss_report(struct hub *hub, struct hub_peer *peer)
 void
 loss_drop_stale(struct hub *hub, struct hub_peer *peer)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &peer->interests.interests) {
+    DLIST_FOR_SAFE(link, next, &peer->interests.interests) {
         if (INTEREST_IN_HOLDER(link)->count == 0)
             topics_remove(&hub->topics, INTEREST_IN_HOLDER(link));
     }
@@ -107,13 +107,13 @@ void
 loss_close(struct hub *hub, enum gap_scope scope, uint64_t first, uint64_t last)
 {
     uint64_t *closed = &hub->closed_tickets[scope - GAP_ANY_EVENT];
-    struct chain *link;
+    struct dlist *link;
 
     if (last <= *closed || (scope == GAP_ANY_EVENT && !hub_has_events(hub)))
         return;
     if (first == 0) *closed = last;
     for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
-        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+        DLIST_FOR(link, &hub->topics.kinds[kind]) {
             if (scope == GAP_ANY_TOPIC || hub_may_match_event(TOPIC_OF(link)))
                 loss_close_topic(hub, TOPIC_OF(link), first, last);
         }
@@ -124,10 +124,10 @@ void
 loss_close_matching(struct hub *hub, const struct channel_filter *filter,
                     uint64_t last)
 {
-    struct chain *link;
+    struct dlist *link;
 
     for (uint32_t kind = 0; kind < TOPIC_PREFIX; kind++) {
-        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+        DLIST_FOR(link, &hub->topics.kinds[kind]) {
             if (channel_filter_has(filter, hub_literal_head(TOPIC_OF(link)),
                                    kind == TOPIC_PATTERN))
                 loss_close_topic(hub, TOPIC_OF(link), 0, last);
@@ -138,9 +138,9 @@ loss_close_matching(struct hub *hub, const struct channel_filter *filter,
 bool
 loss_report_overflow(struct hub_worker *worker)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &worker->interests.interests) {
+    DLIST_FOR(link, &worker->interests.interests) {
         struct interest *interest = INTEREST_IN_HOLDER(link);
         struct item loss = loss_of(interest->topic, UINT64_MAX);
 

@@ -9,14 +9,14 @@ topics_init(struct topics *topics, const struct hash_key *key)
 
     *topics = (struct topics){.key = key};
     for (i = 0; i < TOPIC_KINDS; i++)
-        chain_init(&topics->kinds[i]);
+        dlist_init(&topics->kinds[i]);
 }
 
 void
 holder_init(struct topic_holder *holder, bool is_remote)
 {
     *holder = (struct topic_holder){.is_remote = is_remote};
-    chain_init(&holder->interests);
+    dlist_init(&holder->interests);
 }
 
 static uint64_t
@@ -73,8 +73,8 @@ add_topic(struct topics *topics, enum topic_kind kind, struct bytes name)
     topic->kind = kind;
     topic->senders = 0;
     topic->name = bytes_of(topic + 1, name.size);
-    chain_init(&topic->interests);
-    chain_append(&topics->kinds[kind], &topic->in_kind);
+    dlist_init(&topic->interests);
+    dlist_append(&topics->kinds[kind], &topic->in_kind);
     hash_index_add(&topics->names, &topic->by_name,
                    name_hash(topics, kind, name));
     topics->topic_counts[kind]++;
@@ -99,8 +99,8 @@ topics_add(struct topics *topics, enum topic_kind kind, struct bytes name,
         return NULL;
     }
     *interest = (struct interest){.topic = topic, .holder = holder};
-    chain_append(&topic->interests, &interest->in_topic);
-    chain_append(&holder->interests, &interest->in_holder);
+    dlist_append(&topic->interests, &interest->in_topic);
+    dlist_append(&holder->interests, &interest->in_holder);
     hash_index_add(&topics->pairs, &interest->by_pair,
                    pair_hash(topic, holder));
     holder->counts[kind]++;
@@ -117,14 +117,14 @@ topics_remove(struct topics *topics, struct interest *interest)
     interest->holder->counts[topic->kind]--;
     topics->interest_counts[topic->kind]--;
     topics->bytes -= sizeof(*interest);
-    chain_remove(&interest->in_topic);
-    chain_remove(&interest->in_holder);
+    dlist_remove(&interest->in_topic);
+    dlist_remove(&interest->in_holder);
     hash_index_remove(&topics->pairs, &interest->by_pair);
     mem_free(interest);
-    if (!chain_is_empty(&topic->interests)) return;
+    if (!dlist_is_empty(&topic->interests)) return;
     topics->topic_counts[topic->kind]--;
     topics->bytes -= sizeof(*topic) + topic->name.size;
-    chain_remove(&topic->in_kind);
+    dlist_remove(&topic->in_kind);
     hash_index_remove(&topics->names, &topic->by_name);
     mem_free(topic);
 }
@@ -132,8 +132,8 @@ topics_remove(struct topics *topics, struct interest *interest)
 void
 topics_remove_holder(struct topics *topics, struct topic_holder *holder)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &holder->interests)
+    DLIST_FOR_SAFE(link, next, &holder->interests)
         topics_remove(topics, INTEREST_IN_HOLDER(link));
 }

@@ -8,7 +8,7 @@
 #ifndef REDIS_PUBSUB_TOPICS_H
 #define REDIS_PUBSUB_TOPICS_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/hash.h"
 #include "base/hash_index.h"
 
@@ -25,21 +25,21 @@ enum topic_kind {
 
 struct topic {
     struct hash_link by_name;
-    struct chain in_kind, interests;
+    struct dlist in_kind, interests;
     enum topic_kind kind;
     uint32_t senders;  /* the caller's; starts at 0 */
     struct bytes name; /* follows the structure */
 };
 
 struct topic_holder {
-    struct chain interests;
+    struct dlist interests;
     uint32_t counts[TOPIC_KINDS];
     bool is_remote;
 };
 
 struct interest {
     struct hash_link by_pair;
-    struct chain in_topic, in_holder;
+    struct dlist in_topic, in_holder;
     struct topic *topic;
     struct topic_holder *holder;
     uint64_t count, mark; /* the caller's; both start at 0 */
@@ -48,7 +48,7 @@ struct interest {
 struct topics {
     const struct hash_key *key;
     struct hash_index names, pairs;
-    struct chain kinds[TOPIC_KINDS];
+    struct dlist kinds[TOPIC_KINDS];
     uint64_t topic_counts[TOPIC_KINDS], interest_counts[TOPIC_KINDS];
     size_t bytes;
 };

@@ -10,7 +10,7 @@
  */
 #include "redis/pubsub/waiters.h"
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/hash_index.h"
@@ -21,13 +21,13 @@ enum { FILTER_SIZE = 4096, RECHECK_MS = 1000 };
 
 struct watched_key {
     struct hash_link by_hash;
-    struct chain queues, in_touched;
+    struct dlist queues, in_touched;
     struct store_key key; /* its name follows the structure */
 };
 
 struct queue {
     struct hash_link by_hash;
-    struct chain waiters, in_key;
+    struct dlist waiters, in_key;
     struct watched_key *key;
     uint64_t length;
     struct wait_condition condition; /* its detail follows the structure */
@@ -35,7 +35,7 @@ struct queue {
 
 struct waiter {
     struct hash_link by_hash; /* of the key and the id */
-    struct chain in_queue, in_leases;
+    struct dlist in_queue, in_leases;
     struct queue *queue;
     struct waiter_id id;
     uint64_t ticket;
@@ -46,7 +46,7 @@ struct waiter {
 /* A worker that renews its waiters together. */
 struct renewer {
     struct hash_link by_hash;
-    struct chain in_renewers; /* by expiry */
+    struct dlist in_renewers; /* by expiry */
     struct waiter_id oldest;
     uint64_t token;
     int64_t expires_ms;
@@ -58,7 +58,7 @@ struct waiters {
     _Atomic uint32_t filter[FILTER_SIZE];
     struct lock lock; /* of what follows */
     struct hash_index keys, queues, waiters, renewers;
-    struct chain touched, waiting, woken, renewing;
+    struct dlist touched, waiting, woken, renewing;
     int64_t recheck_ms;
     uint64_t last_ticket;
 };
@@ -142,7 +142,7 @@ find_waiter(const struct waiters *all, const struct store_key *key,
 }
 
 static struct waiter *
-waiter_at(struct chain *link)
+waiter_at(struct dlist *link)
 {
     return CONTAINER_OF(link, struct waiter, in_queue);
 }
@@ -181,8 +181,8 @@ note_loss(struct waiters *all, struct waiter_id id)
 static void
 touch(struct waiters *all, struct watched_key *watched)
 {
-    if (!chain_is_empty(&watched->in_touched)) return;
-    chain_append(&all->touched, &watched->in_touched);
+    if (!dlist_is_empty(&watched->in_touched)) return;
+    dlist_append(&all->touched, &watched->in_touched);
     atomic_store(&all->has_touched, true);
 }
 
@@ -221,17 +221,17 @@ waiters_take_touched(struct waiters *all, struct buf *name,
     bool is_found = false;
 
     lock_take(&all->lock);
-    while (!is_found && !chain_is_empty(&all->touched)) {
+    while (!is_found && !dlist_is_empty(&all->touched)) {
         struct watched_key *watched =
             CONTAINER_OF(all->touched.next, struct watched_key, in_touched);
 
-        chain_remove(&watched->in_touched);
+        dlist_remove(&watched->in_touched);
         *key = watched->key;
         name->used = 0;
         is_found = buf_add(name, key->name.data, key->name.size) == ERR_OK;
         key->name = buf_bytes(name);
     }
-    atomic_store(&all->has_touched, !chain_is_empty(&all->touched));
+    atomic_store(&all->has_touched, !dlist_is_empty(&all->touched));
     lock_drop(&all->lock);
     return is_found;
 }
@@ -254,8 +254,8 @@ new_key(struct waiters *all, const struct store_key *key)
     if (watched == NULL) return NULL;
     watched->key = *key;
     watched->key.name = copy_behind(watched + 1, key->name);
-    chain_init(&watched->queues);
-    chain_init(&watched->in_touched);
+    dlist_init(&watched->queues);
+    dlist_init(&watched->in_touched);
     hash_index_add(&all->keys, &watched->by_hash, key->hash);
     atomic_fetch_add(&all->filter[key->hash % FILTER_SIZE], 1);
     atomic_fetch_add(&all->key_count, 1);
@@ -276,8 +276,8 @@ new_queue(struct waiters *all, const struct wait_request *request)
     }
     *queue = (struct queue){.key = watched, .condition = request->condition};
     queue->condition.detail = copy_behind(queue + 1, detail);
-    chain_init(&queue->waiters);
-    chain_append(&watched->queues, &queue->in_key);
+    dlist_init(&queue->waiters);
+    dlist_append(&watched->queues, &queue->in_key);
     hash_index_add(&all->queues, &queue->by_hash, queue_hash(request));
     return queue;
 }
@@ -288,7 +288,7 @@ new_waiter(struct waiters *all, struct queue *queue,
 {
     struct waiter *waiter =
         all->waiters.count < WAITERS_MAX ? mem_try(sizeof(*waiter)) : NULL;
-    struct chain *place;
+    struct dlist *place;
 
     if (waiter != NULL && queue == NULL) queue = new_queue(all, request);
     if (waiter == NULL || queue == NULL) {
@@ -301,8 +301,8 @@ new_waiter(struct waiters *all, struct queue *queue,
     while (place != &queue->waiters &&
            waiter_at(place)->ticket > waiter->ticket)
         place = place->prev;
-    chain_insert_after(place, &waiter->in_queue);
-    chain_init(&waiter->in_leases);
+    dlist_insert_after(place, &waiter->in_queue);
+    dlist_init(&waiter->in_leases);
     hash_index_add(&all->waiters, &waiter->by_hash,
                    waiter_hash(request->key, request->id));
     queue->length++;
@@ -315,8 +315,8 @@ lease(struct waiters *all, struct waiter *waiter, bool is_woken, int64_t now_ms)
     waiter->is_woken = is_woken;
     waiter->expires_ms =
         now_ms + (is_woken ? WAITERS_TURN_MS : WAITERS_LEASE_MS);
-    chain_remove(&waiter->in_leases);
-    chain_append(is_woken ? &all->woken : &all->waiting, &waiter->in_leases);
+    dlist_remove(&waiter->in_leases);
+    dlist_append(is_woken ? &all->woken : &all->waiting, &waiter->in_leases);
 }
 
 uint64_t
@@ -369,9 +369,9 @@ waiters_renew(struct waiters *all, struct waiter_id oldest, uint64_t wall_us,
         renewer->token = token;
         hash_index_add(&all->renewers, &renewer->by_hash, renewer_hash(oldest));
     } else {
-        chain_remove(&renewer->in_renewers);
+        dlist_remove(&renewer->in_renewers);
     }
-    chain_append(&all->renewing, &renewer->in_renewers);
+    dlist_append(&all->renewing, &renewer->in_renewers);
     renewer->oldest = oldest;
     renewer->expires_ms = now_ms + WAITERS_LEASE_MS;
     token = renewer->token;
@@ -409,11 +409,11 @@ free_queue(struct waiters *all, struct queue *queue)
 {
     struct watched_key *watched = queue->key;
 
-    chain_remove(&queue->in_key);
+    dlist_remove(&queue->in_key);
     hash_index_remove(&all->queues, &queue->by_hash);
     mem_free(queue);
-    if (!chain_is_empty(&watched->queues)) return;
-    chain_remove(&watched->in_touched);
+    if (!dlist_is_empty(&watched->queues)) return;
+    dlist_remove(&watched->in_touched);
     hash_index_remove(&all->keys, &watched->by_hash);
     atomic_fetch_sub(&all->filter[watched->key.hash % FILTER_SIZE], 1);
     atomic_fetch_sub(&all->key_count, 1);
@@ -426,8 +426,8 @@ drop(struct waiters *all, struct waiter *waiter)
     struct queue *queue = waiter->queue;
     bool was_first = queue->waiters.next == &waiter->in_queue;
 
-    chain_remove(&waiter->in_queue);
-    chain_remove(&waiter->in_leases);
+    dlist_remove(&waiter->in_queue);
+    dlist_remove(&waiter->in_leases);
     hash_index_remove(&all->waiters, &waiter->by_hash);
     mem_free(waiter);
     if (--queue->length == 0) {
@@ -460,9 +460,9 @@ is_renewed(const struct waiters *all, const struct waiter *waiter,
 }
 
 static void
-expire_list(struct waiters *all, struct chain *list, int64_t now_ms)
+expire_list(struct waiters *all, struct dlist *list, int64_t now_ms)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
     for (link = list->next; link != list; link = next) {
         struct waiter *waiter = CONTAINER_OF(link, struct waiter, in_leases);
@@ -481,7 +481,7 @@ expire_list(struct waiters *all, struct chain *list, int64_t now_ms)
 static void
 expire_renewers(struct waiters *all, int64_t now_ms)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
     for (link = all->renewing.next; link != &all->renewing; link = next) {
         struct renewer *renewer =
@@ -489,7 +489,7 @@ expire_renewers(struct waiters *all, int64_t now_ms)
 
         if (renewer->expires_ms > now_ms) return;
         next = link->next;
-        chain_remove(link);
+        dlist_remove(link);
         hash_index_remove(&all->renewers, &renewer->by_hash);
         mem_free(renewer);
     }
@@ -502,7 +502,7 @@ recheck_keys(struct waiters *all, int64_t now_ms)
 {
     if (all->renewers.count == 0 || now_ms < all->recheck_ms) return;
     all->recheck_ms = now_ms + RECHECK_MS;
-    for (struct chain *link = all->waiting.next; link != &all->waiting;
+    for (struct dlist *link = all->waiting.next; link != &all->waiting;
          link = link->next)
         touch(all, CONTAINER_OF(link, struct waiter, in_leases)->queue->key);
 }
@@ -523,10 +523,10 @@ waiters_expire(struct waiters *all, int64_t now_ms)
 /* Move the waiters that cannot be reached to the list `lost`. */
 static void
 wake_queue(struct waiters *all, struct queue *queue, const struct waker *waker,
-           int64_t now_ms, struct chain *lost)
+           int64_t now_ms, struct dlist *lost)
 {
     bool is_shared = queue->condition.kind == WAIT_ENTRY;
-    struct chain *link = queue->waiters.next;
+    struct dlist *link = queue->waiters.next;
 
     if ((!is_shared && waiter_at(link)->is_woken) ||
         !waker->holds(waker->self, &queue->condition))
@@ -535,8 +535,8 @@ wake_queue(struct waiters *all, struct queue *queue, const struct waker *waker,
         struct waiter *waiter = waiter_at(link);
 
         if (!waiter->is_woken && !waker->wake(waker->self, waiter->id)) {
-            chain_remove(&waiter->in_leases);
-            chain_append(lost, &waiter->in_leases);
+            dlist_remove(&waiter->in_leases);
+            dlist_append(lost, &waiter->in_leases);
             continue;
         }
         if (!waiter->is_woken) lease(all, waiter, true, now_ms);
@@ -549,9 +549,9 @@ waiters_wake(struct waiters *all, const struct store_key *key,
              const struct waker *waker, int64_t now_ms)
 {
     struct watched_key *watched;
-    struct chain lost, *link;
+    struct dlist lost, *link;
 
-    chain_init(&lost);
+    dlist_init(&lost);
     lock_take(&all->lock);
     watched = find_key(all, key);
     for (link = watched != NULL ? watched->queues.next : NULL;
@@ -570,10 +570,10 @@ waiters_new(void)
 {
     struct waiters *all = mem_must_zero(sizeof(*all));
 
-    chain_init(&all->touched);
-    chain_init(&all->waiting);
-    chain_init(&all->woken);
-    chain_init(&all->renewing);
+    dlist_init(&all->touched);
+    dlist_init(&all->waiting);
+    dlist_init(&all->woken);
+    dlist_init(&all->renewing);
     return all;
 }
 

@@ -28,11 +28,11 @@ waking_end(struct hub *hub)
     const struct hub_route route = {.types = HELD_TYPES};
     struct bytes items = buf_bytes(&hub->waking.items);
     struct hub_sent sent = {0};
-    struct chain *link;
+    struct dlist *link;
     struct item item;
 
     hub->waking.is_on = false;
-    CHAIN_FOR(link, &hub->peers)
+    DLIST_FOR(link, &hub->peers)
         PEER_OF(link)->wake_ticket = 0;
     while (item_read(&items, &item) == ITEM_READ)
         hub_route_item(hub, &item, &route, &sent);
@@ -43,9 +43,9 @@ waking_end(struct hub *hub)
 static bool
 have_all_answered(const struct hub *hub)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &hub->peers) {
+    DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
 
         if (peer->wake_ticket != 0 && peer->is_member && !peer->is_closing &&
@@ -65,8 +65,8 @@ waking_review(struct hub *hub, bool is_synced)
 }
 
 bool
-waking_holds(struct hub *hub, const struct item *item,
-             const struct hub_route *route)
+waking_delays(struct hub *hub, const struct item *item,
+              const struct hub_route *route)
 {
     if (route->is_local || item->type >= 32 ||
         !(route->types & HELD_TYPES & ITEM_BIT(item->type)))

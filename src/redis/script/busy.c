@@ -30,7 +30,7 @@ become_busy(struct run *run)
 
     run->is_busy = true;
     lock_take(&scripts->busy_lock);
-    chain_append(&scripts->busy, &run->busy_link);
+    dlist_append(&scripts->busy, &run->busy_link);
     lock_drop(&scripts->busy_lock);
 }
 
@@ -41,7 +41,7 @@ busy_end(struct run *run)
 
     if (LIKELY(!run->is_busy)) return;
     lock_take(&scripts->busy_lock);
-    chain_remove(&run->busy_link);
+    dlist_remove(&run->busy_link);
     lock_drop(&scripts->busy_lock);
 }
 
@@ -92,7 +92,7 @@ busy_check_load(void *run)
 }
 
 static struct run *
-run_at(struct chain *link)
+run_at(struct dlist *link)
 {
     return CONTAINER_OF(link, struct run, busy_link);
 }
@@ -100,7 +100,7 @@ run_at(struct chain *link)
 uint64_t
 busy_kill(struct scripts *scripts, bool functions)
 {
-    struct chain *link;
+    struct dlist *link;
     uint64_t count = 0;
 
     lock_take(&scripts->busy_lock);
@@ -120,7 +120,7 @@ busy_kill(struct scripts *scripts, bool functions)
 uint64_t
 busy_count(struct scripts *scripts)
 {
-    const struct chain *link;
+    const struct dlist *link;
     uint64_t count = 0;
 
     lock_take(&scripts->busy_lock);
@@ -149,7 +149,7 @@ describe(const struct run *run, struct reply *reply)
 void
 busy_describe_function(struct scripts *scripts, struct reply *reply)
 {
-    struct chain *link;
+    struct dlist *link;
 
     lock_take(&scripts->busy_lock);
     link = scripts->busy.next;

@@ -8,8 +8,8 @@ void
 cache_init(struct script_cache *cache)
 {
     memset(cache, 0, sizeof(*cache));
-    chain_init(&cache->orders[false]);
-    chain_init(&cache->orders[true]);
+    dlist_init(&cache->orders[false]);
+    dlist_init(&cache->orders[true]);
 }
 
 void
@@ -68,11 +68,11 @@ find(const struct script_cache *cache, const struct sha1 *sha1)
 static void
 touch(struct script_cache *cache, struct script *script)
 {
-    struct chain *order = &cache->orders[script->origin.is_loaded];
+    struct dlist *order = &cache->orders[script->origin.is_loaded];
 
     if (order->prev == &script->order) return;
-    chain_remove(&script->order);
-    chain_append(order, &script->order);
+    dlist_remove(&script->order);
+    dlist_append(order, &script->order);
 }
 
 struct script *
@@ -93,11 +93,11 @@ cache_find(struct script_cache *cache, const struct sha1 *sha1,
 }
 
 static void
-remove_script(struct script_cache *cache, struct chain *order)
+remove_script(struct script_cache *cache, struct dlist *order)
 {
     struct script *script = CONTAINER_OF(order, struct script, order);
 
-    chain_remove(order);
+    dlist_remove(order);
     hash_index_remove(&cache->index, &script->link);
     cache->evaled_count -= !script->origin.is_loaded;
     cache->bytes -= sizeof(*script) + script->source.size;
@@ -113,12 +113,12 @@ evict(struct script_cache *cache, const struct script *newest,
     size_t i;
 
     for (i = 0; i < ARRAY_LEN(cache->orders); i++) {
-        struct chain *order = &cache->orders[i], *next = order->next;
+        struct dlist *order = &cache->orders[i], *next = order->next;
 
         while (next != order && next != &newest->order &&
                (cache->bytes > bytes_limit ||
                 cache->evaled_count > CACHE_EVALED_MAX)) {
-            struct chain *oldest = next;
+            struct dlist *oldest = next;
 
             next = next->next;
             remove_script(cache, oldest);
@@ -154,7 +154,7 @@ cache_add(struct script_cache *cache, struct script *script,
         cached = script;
         atomic_fetch_add(&script->references, 1);
         script->origin = (struct script_origin){0};
-        chain_init(&script->order);
+        dlist_init(&script->order);
         hash_index_add(&cache->index, &script->link, hash_of(&script->sha1));
         cache->bytes += sizeof(*script) + script->source.size;
         cache->evaled_count++;
@@ -175,7 +175,7 @@ cache_flush(struct script_cache *cache, uint64_t floor, bool removes_all)
 
     lock_take(&cache->lock);
     for (i = 0; i < 2 && (removes_all || floor > cache->floor); i++) {
-        struct chain *head = &cache->orders[i], *order, *next;
+        struct dlist *head = &cache->orders[i], *order, *next;
 
         for (order = head->next; order != head; order = next) {
             next = order->next;

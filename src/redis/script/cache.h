@@ -7,7 +7,7 @@
 #ifndef REDIS_SCRIPT_CACHE_H
 #define REDIS_SCRIPT_CACHE_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/hash_index.h"
 #include "base/lock.h"
 #include "redis/script/sha1.h"
@@ -30,13 +30,13 @@ struct script {
     /* Under the cache's lock. */
     struct script_origin origin;
     struct hash_link link;
-    struct chain order;
+    struct dlist order;
 };
 
 struct script_cache {
     struct lock lock;
     struct hash_index index;
-    struct chain orders[2]; /* by is_loaded; least recently used first */
+    struct dlist orders[2]; /* by is_loaded; least recently used first */
     size_t evaled_count, bytes;
     uint64_t floor; /* scripts up to this stamp have been flushed */
     uint64_t evictions;

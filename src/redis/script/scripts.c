@@ -181,7 +181,7 @@ scripts_init(struct cmd_shared *shared, struct catalog *catalog)
     size_t bytes = shared->worker_count * sizeof(*scripts->workers);
 
     cache_init(&scripts->cache);
-    chain_init(&scripts->busy);
+    dlist_init(&scripts->busy);
     scripts->catalog = catalog;
     scripts->worker_count = shared->worker_count;
     scripts->workers = mem_try_aligned(bytes, alignof(struct script_worker));

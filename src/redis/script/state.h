@@ -36,7 +36,7 @@ struct scripts {
     struct script_cache cache;
     struct catalog *catalog; /* borrowed */
     struct lock busy_lock;
-    struct chain busy; /* runs that can be killed, oldest first */
+    struct dlist busy; /* runs that can be killed, oldest first */
     struct script_worker *workers;
     uint32_t worker_count;
 };
@@ -64,7 +64,7 @@ struct run {
     bool is_busy, is_logged;
     _Atomic int64_t elapsed_ms;
     _Atomic bool is_killed;
-    struct chain busy_link;
+    struct dlist busy_link;
 };
 
 /* Return the worker's share, up to date with the catalog. */

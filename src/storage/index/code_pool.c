@@ -24,7 +24,7 @@ code_pool_init(struct code_pool *pool, size_t coarse_bytes, size_t fine_bytes)
                            .fine_bytes = fine_bytes,
                            .capacity = (uint32_t)min_u64(
                                PAGE_BYTES_MAX / each, CODE_PAGE_ENTRIES_MAX)};
-    chain_init(&pool->open);
+    dlist_init(&pool->open);
     while (pool->capacity > 1 &&
            mem_good_size(page_bytes(pool)) - page_bytes(pool) >= each)
         pool->capacity--;
@@ -52,8 +52,8 @@ code_pool_take(struct code_pool *pool, struct row *owner)
         page = mem_try(page_bytes(pool));
         if (page == NULL) return (struct code_entry){0};
         *page = (struct code_page){.older = pool->newest};
-        chain_init(&page->link);
-        chain_append(&pool->open, &page->link);
+        dlist_init(&page->link);
+        dlist_append(&pool->open, &page->link);
         pool->newest = page;
         pool->spare = pool->capacity;
     }
@@ -61,7 +61,7 @@ code_pool_take(struct code_pool *pool, struct row *owner)
     at = (uint32_t)__builtin_ctzll(~page->used);
     page->used |= UINT64_C(1) << at;
     page->owners[at] = owner;
-    if (spare_in(pool, page) == 0) chain_remove(&page->link);
+    if (spare_in(pool, page) == 0) dlist_remove(&page->link);
     pool->spare--;
     pool->used++;
     return (struct code_entry){page, at, false};
@@ -71,7 +71,7 @@ void
 code_pool_give(struct code_pool *pool, struct code_entry entry)
 {
     if (spare_in(pool, entry.page) == 0)
-        chain_append(&pool->open, &entry.page->link);
+        dlist_append(&pool->open, &entry.page->link);
     entry.page->used &= ~(UINT64_C(1) << entry.at);
     pool->spare++;
     pool->used--;
@@ -84,7 +84,7 @@ code_pool_shrink(struct code_pool *pool)
 
     if (page == NULL || pool->spare < pool->capacity + pool->used / SPARE_SHARE)
         return NULL;
-    if (spare_in(pool, page) > 0) chain_remove(&page->link);
+    if (spare_in(pool, page) > 0) dlist_remove(&page->link);
     pool->spare -= spare_in(pool, page);
     pool->used -= pool->capacity - spare_in(pool, page);
     pool->newest = page->older;

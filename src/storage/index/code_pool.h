@@ -8,12 +8,12 @@
 #ifndef STORAGE_INDEX_CODE_POOL_H
 #define STORAGE_INDEX_CODE_POOL_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 
 enum { CODE_PAGE_ENTRIES_MAX = 64 };
 
 struct code_page {
-    struct chain link;       /* while it has a free entry */
+    struct dlist link;       /* while it has a free entry */
     struct code_page *older; /* never changes */
     uint64_t used;
     struct row *owners[CODE_PAGE_ENTRIES_MAX];
@@ -30,7 +30,7 @@ struct code_pool {
     size_t coarse_bytes, fine_bytes; /* multiples of 8 */
     uint32_t capacity;               /* of a page */
     struct code_page *newest;
-    struct chain open;
+    struct dlist open;
     uint64_t used, spare; /* entries */
 };
 

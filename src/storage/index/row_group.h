@@ -10,7 +10,7 @@
 #ifndef STORAGE_INDEX_ROW_GROUP_H
 #define STORAGE_INDEX_ROW_GROUP_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/lock.h"
 #include "storage/index/term_map.h"
 
@@ -35,7 +35,7 @@ struct row_group {
     struct row_group *older;
     struct row_block *older_block;
     /* The table's lock guards these two. */
-    struct chain link; /* while its map needs a rebuild */
+    struct dlist link; /* while its map needs a rebuild */
     size_t charge;
 
     struct lock lock;

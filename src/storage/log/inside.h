@@ -7,7 +7,7 @@
  *   not mapped    mapped, to be synced,  made ahead, so that nobody waits for
  *                 then closed            the disk when CURRENT is full
  *
- * What is synced is published up to a hold: where a frame was missed, or the
+ * What is synced is published up to a cap: where a frame was missed, or the
  * disk has lost something, the position stands still until all of it has been
  * appended once more and synced.
  */
@@ -57,7 +57,7 @@ struct segment {
     uint64_t size; /* of the file */
     /* bytes of the file, from its beginning: */
     uint64_t used;      /* are taken */
-    uint64_t synced;    /* have been saved, or lost: see lost_hold */
+    uint64_t synced;    /* have been saved, or lost: see lost_cap */
     uint64_t touched;   /* were made ready */
     uint64_t thin_from; /* it is not thinned while next_id is lower */
     enum segment_state state;
@@ -66,7 +66,7 @@ struct segment {
 
 /* log_synced stands still at `from` until what was appended up to `until` is
  * synced; UINT64_MAX: it has not been appended yet. */
-struct hold {
+struct cap {
     uint64_t from, until;
 };
 
@@ -138,8 +138,8 @@ struct log {
     int write_error;  /* nothing is appended until a trial write succeeds */
     int64_t write_ms; /* time of the next trial */
 
-    struct hold missed_hold; /* until all missed slots are written again */
-    struct hold lost_hold;   /* until all is: a sync has failed */
+    struct cap missed_cap; /* until all missed slots are written again */
+    struct cap lost_cap;   /* until all is: a sync has failed */
     uint64_t missed_slots[SLOT_COUNT / 64];
     uint32_t missed_count;
 
@@ -309,8 +309,8 @@ uint64_t log_free_bytes(const struct log *log);
 static inline bool
 log_is_missing(const struct log *log)
 {
-    return log->missed_hold.from != UINT64_MAX &&
-           log->missed_hold.until == UINT64_MAX;
+    return log->missed_cap.from != UINT64_MAX &&
+           log->missed_cap.until == UINT64_MAX;
 }
 /* Return true if half of the limit on unsynced bytes is used. */
 static inline bool

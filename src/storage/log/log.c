@@ -43,7 +43,7 @@ log_new(const struct log_config *config)
     log->position = log->began_at = log->tried = config->position;
     atomic_init(&log->published, config->position);
     atomic_init(&log->synced, config->position);
-    log->missed_hold.from = log->lost_hold.from = UINT64_MAX;
+    log->missed_cap.from = log->lost_cap.from = UINT64_MAX;
     atomic_init(&log->policy, (uint32_t)config->policy);
     return log;
 }
@@ -265,9 +265,9 @@ log_miss(struct log *log, const uint16_t *slots, uint32_t count)
     bool was_missing = log_is_missing(log);
     uint32_t i;
 
-    if (log->missed_hold.from == UINT64_MAX)
-        log->missed_hold.from = log->position;
-    log->missed_hold.until = UINT64_MAX;
+    if (log->missed_cap.from == UINT64_MAX)
+        log->missed_cap.from = log->position;
+    log->missed_cap.until = UINT64_MAX;
     log->stats.missed++;
     for (i = 0; i < count; i++) {
         uint64_t *word = &log->missed_slots[slots[i] / 64];

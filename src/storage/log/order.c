@@ -238,7 +238,7 @@ log_is_covered(struct log *log)
 
     lock_take(&log->lock);
     is = has_started(log) && !log_is_missing(log) &&
-         log->lost_hold.from == UINT64_MAX;
+         log->lost_cap.from == UINT64_MAX;
     lock_drop(&log->lock);
     return is;
 }

@@ -13,8 +13,8 @@
 static bool
 is_whole(const struct log *log)
 {
-    return log->missed_hold.from == UINT64_MAX &&
-           log->lost_hold.from == UINT64_MAX;
+    return log->missed_cap.from == UINT64_MAX &&
+           log->lost_cap.from == UINT64_MAX;
 }
 
 static bool

@@ -107,12 +107,12 @@ is_tried_below(const struct log *log, uint64_t id)
     return true;
 }
 
-/* What the hold leaves of a position up to which all is there. */
+/* What the cap leaves of a position up to which all is there. */
 static uint64_t
-cut_by(struct hold *hold, uint64_t position)
+cut_by(struct cap *cap, uint64_t position)
 {
-    if (position >= hold->until) *hold = (struct hold){UINT64_MAX, UINT64_MAX};
-    return min_u64(hold->from, position);
+    if (position >= cap->until) *cap = (struct cap){UINT64_MAX, UINT64_MAX};
+    return min_u64(cap->from, position);
 }
 
 /* What was missed and has been written since may have been lost since. */
@@ -122,8 +122,8 @@ publish(struct log *log)
     uint64_t to;
 
     log->tried = reached(log);
-    to = cut_by(&log->lost_hold, log->tried);
-    to = cut_by(&log->missed_hold, to);
+    to = cut_by(&log->lost_cap, log->tried);
+    to = cut_by(&log->missed_cap, to);
     if (to > log_synced(log))
         atomic_store_explicit(&log->synced, to, memory_order_release);
 }
@@ -572,9 +572,9 @@ lost(struct log *log, struct segment *segment, int error, int64_t now_ms)
 {
     log->stats.sync_errors++;
     atomic_store(&log->error, error);
-    if (log->lost_hold.from == UINT64_MAX)
-        log->lost_hold.from = position_of(segment, segment->synced);
-    log->lost_hold.until = UINT64_MAX;
+    if (log->lost_cap.from == UINT64_MAX)
+        log->lost_cap.from = position_of(segment, segment->synced);
+    log->lost_cap.until = UINT64_MAX;
     if (log_is_strict(log)) {
         if (log_failed_at(log) == LOG_NO_FAILURE)
             atomic_store(&log->failed_at, log->position);
@@ -689,8 +689,8 @@ log_done(struct log *log, const struct log_task *task, int error,
     }
     log_count_closed(log);
     publish(log);
-    if (log->missed_hold.from == UINT64_MAX) log->lacks_large = false;
-    if (log->lost_hold.from == UINT64_MAX && !log->lacks_large &&
+    if (log->missed_cap.from == UINT64_MAX) log->lacks_large = false;
+    if (log->lost_cap.from == UINT64_MAX && !log->lacks_large &&
         atomic_exchange(&log->has_lost, false))
         end_write_failure(log);
     log_judge(log);
@@ -701,22 +701,22 @@ log_done(struct log *log, const struct log_task *task, int error,
 
 /* ---- who writes everything anew ---- */
 
-/* All that a hold waits for has been appended. A frame goes behind it, so that
+/* All that a cap waits for has been appended. A frame goes behind it, so that
  * there is something to be synced and those who wait hear of it. */
 static void
-end_hold(struct log *log, struct hold *hold)
+end_cap(struct log *log, struct cap *cap)
 {
     static const struct log_frame nothing = {.kind = LOG_KIND_PAD};
 
-    hold->until = log->must_sync = log->position + 1;
+    cap->until = log->must_sync = log->position + 1;
     if (!log->order.is_on) {
         log_put(log, &nothing, frame_check(nothing.payload), NULL, 0);
         return;
     }
     log_order_mark(log, 0);
     /* recovery accepts a rewrite only once nothing is missing */
-    if (hold == &log->lost_hold && log_is_missing(log))
-        log->missed_hold.from = min_u64(log->missed_hold.from, hold->from);
+    if (cap == &log->lost_cap && log_is_missing(log))
+        log->missed_cap.from = min_u64(log->missed_cap.from, cap->from);
 }
 
 /* One of the missed slots, which are not none. */
@@ -757,7 +757,7 @@ log_take_missed(struct log *log)
             slot = take_slot(log);
     } else if (log_is_missing(log) && log->write_error == 0 &&
                log->order.debts == 0) {
-        end_hold(log, &log->missed_hold);
+        end_cap(log, &log->missed_cap);
         end_write_failure(log);
         log_judge(log);
     }
@@ -806,10 +806,10 @@ log_rewrite_end(struct log *log)
         log->stats.base_bytes =
             bytes_from(log, log_find(log, log->rewrite_from));
         log->remove_below = log->rewrite_from;
-        if (log->lost_hold.from == UINT64_MAX) log_order_mark(log, 0);
+        if (log->lost_cap.from == UINT64_MAX) log_order_mark(log, 0);
         log->remove_when = log_position(log); /* what was missed included */
         log->must_sync = log->position;
-        if (log->lost_hold.from != UINT64_MAX) end_hold(log, &log->lost_hold);
+        if (log->lost_cap.from != UINT64_MAX) end_cap(log, &log->lost_cap);
     }
     log->rewrite_from = 0;
     lock_drop(&log->lock);
@@ -921,8 +921,8 @@ log_needs_rewrite(struct log *log)
     bool needs;
 
     lock_take(&log->lock);
-    needs = log->lost_hold.from != UINT64_MAX &&
-            log->lost_hold.until == UINT64_MAX && log->rest_ms == 0;
+    needs = log->lost_cap.from != UINT64_MAX &&
+            log->lost_cap.until == UINT64_MAX && log->rest_ms == 0;
     lock_drop(&log->lock);
     return needs;
 }

@@ -21,7 +21,7 @@ is_idle(const struct log *log)
 {
     return log->count > 0 && log->remove_below <= log->segments[0]->id &&
            log->clean.id == 0 && log->link_below == 0 &&
-           log->rewrite_next == 0 && log->lost_hold.from == UINT64_MAX;
+           log->rewrite_next == 0 && log->lost_cap.from == UINT64_MAX;
 }
 
 uint64_t

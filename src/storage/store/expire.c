@@ -128,7 +128,7 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
             if (may_drop && is_due(object, expiry) &&
-                !lookup_is_held(store, slot_index(store, slot), object) &&
+                !lookup_is_switching(store, slot_index(store, slot), object) &&
                 !order_delays_expiry(
                     store, hash = lookup_object_hash(store, object))) {
                 end_expired(store, &found, object, hash, wall_ms);
@@ -316,11 +316,11 @@ store_pause_expiry(struct store *store, bool is_paused)
 }
 
 void
-store_hold_expired(struct store *store, bool holds, int64_t wall_ms)
+store_keep_expired(struct store *store, bool keeps, int64_t wall_ms)
 {
-    if (holds == (atomic_load(&store->held_through_ms) == INT64_MAX)) return;
-    if (holds) atomic_store(&store->held_after_ms, wall_ms);
-    atomic_store(&store->held_through_ms, holds ? INT64_MAX : wall_ms);
+    if (keeps == (atomic_load(&store->kept_through_ms) == INT64_MAX)) return;
+    if (keeps) atomic_store(&store->kept_after_ms, wall_ms);
+    atomic_store(&store->kept_through_ms, keeps ? INT64_MAX : wall_ms);
 }
 
 int64_t

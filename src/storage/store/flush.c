@@ -237,12 +237,12 @@ store_flush_async(struct store *store, int32_t db, int64_t wall_ms)
 }
 
 void
-store_flush(struct store *store, int32_t db, bool all_held, int64_t wall_ms)
+store_flush(struct store *store, int32_t db, bool all_locked, int64_t wall_ms)
 {
-    if (!all_held) store_lock_all(store);
+    if (!all_locked) store_lock_all(store);
     store_flush_async(store, db, wall_ms);
     for (uint32_t at = 0; at < store->slot_count; at++) {
         (void)detached_free(store, at, UINT32_MAX);
-        if (!all_held) store_unlock(store, at);
+        if (!all_locked) store_unlock(store, at);
     }
 }

@@ -61,8 +61,8 @@ lookup_is_stray(const struct store *store, uint32_t slot,
 /* Return true for either copy of a key that is being moved. Neither may expire
  * until it is known which of them stays, and so reports that. */
 static inline bool
-lookup_is_held(const struct store *store, uint32_t slot,
-               const struct object *object)
+lookup_is_switching(const struct store *store, uint32_t slot,
+                    const struct object *object)
 {
     return UNLIKELY(store->is_moving) &&
            lookup_placement(store)->phase == PLACEMENT_HOLDING &&

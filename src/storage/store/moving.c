@@ -43,7 +43,7 @@ store_set_placement(struct store *store, const struct placement *placement)
 }
 
 bool
-store_is_holding(const struct store *store)
+store_is_switching(const struct store *store)
 {
     const struct placement *placement = lookup_placement(store);
 
@@ -59,7 +59,7 @@ store_switches(const struct store *store)
 }
 
 bool
-store_key_is_held(const struct store *store, const struct store_key *key)
+store_key_is_leaving(const struct store *store, const struct store_key *key)
 {
     const struct placement *placement = lookup_placement(store);
 

@@ -25,8 +25,9 @@ const struct placement *store_placement(const struct store *store);
 
 /* Return true if a command must not use the key now: it is being moved, or its
  * slot was computed under earlier rules. */
-bool store_key_is_held(const struct store *store, const struct store_key *key);
-bool store_is_holding(const struct store *store);
+bool store_key_is_leaving(const struct store *store,
+                          const struct store_key *key);
+bool store_is_switching(const struct store *store);
 /* Return how often keys have changed their slots. */
 uint32_t store_switches(const struct store *store);
 bool store_is_stray(const struct store *store, uint32_t slot, uint32_t db,

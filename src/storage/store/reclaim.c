@@ -174,7 +174,7 @@ store_visit_lazily(struct store *store, uint32_t slot)
 
     if (LIKELY(store_try_lock_lazily(store, slot))) return true;
     order = order_of_store(store);
-    if (order != NULL ? lock_order.sets < SETS_HOLD_EXCLUSIVE
+    if (order != NULL ? lock_order.sets < SETS_MODE_EXCLUSIVE
                       : !lock_order.needs_room)
         return lock_take_soon(&store->slots[slot].lock);
     if (order != NULL && !order->exclude(order->self, false)) return false;

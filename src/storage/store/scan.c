@@ -73,7 +73,7 @@ scan_slot(struct scan *scan, struct slot *slot, uint64_t from)
 
 uint64_t
 store_scan(struct store *store, uint32_t db, struct store_span span,
-           uint64_t count, bool all_held, int64_t wall_ms, store_visit *visit,
+           uint64_t count, bool all_locked, int64_t wall_ms, store_visit *visit,
            void *context)
 {
     struct scan scan = {
@@ -103,12 +103,12 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
             at++;
             continue;
         }
-        if (!all_held) store_lock(store, (uint32_t)at);
+        if (!all_locked) store_lock(store, (uint32_t)at);
         scan.slot = (uint32_t)at;
         from = store_slot_keys(store, (uint32_t)at, db) > 0
                    ? scan_slot(&scan, slot, from)
                    : UINT64_C(1) << 32;
-        if (!all_held) store_unlock(store, (uint32_t)at);
+        if (!all_locked) store_unlock(store, (uint32_t)at);
         if (from >= UINT64_C(1) << 32) {
             from = 0;
             at++;
@@ -171,7 +171,7 @@ roll(struct store *store)
 }
 
 bool
-store_random(struct store *store, uint32_t db, bool all_held, int64_t wall_ms,
+store_random(struct store *store, uint32_t db, bool all_locked, int64_t wall_ms,
              struct buf *name)
 {
     uint64_t dice = roll(store);
@@ -183,11 +183,11 @@ store_random(struct store *store, uint32_t db, bool all_held, int64_t wall_ms,
         bool found = false;
 
         if (store_is_flushed(store, at, db)) continue;
-        if (!all_held) store_lock(store, at);
+        if (!all_locked) store_lock(store, at);
         if (store_slot_keys(store, at, db) > 0) {
             found = random_in_slot(store, at, db, dice, wall_ms, name);
         }
-        if (!all_held) store_unlock(store, at);
+        if (!all_locked) store_unlock(store, at);
         if (found) return true;
     }
     return false;

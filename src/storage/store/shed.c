@@ -107,7 +107,7 @@ shed_judge(struct store *store, uint32_t slot, const struct object *object)
     uint64_t newest = object_newest(object).bits;
     const struct shed_hooks *hooks;
 
-    if (receipts_is_one(object)) return SHED_HELD;
+    if (receipts_is_one(object)) return SHED_RECEIPT;
     if (newest >
         (object_expiry_ms(object) != 0 ? shedding->expired : shedding->deleted))
         return SHED_NOT_YET;

@@ -66,8 +66,8 @@ struct stamp shed_through(const struct store *store, uint32_t slot);
 enum shed_verdict {
     SHED_DROP,
     SHED_NOT_YET,
-    SHED_SPARED, /* counts in spared_bytes */
-    SHED_HELD,   /* a receipt */
+    SHED_SPARED,  /* counts in spared_bytes */
+    SHED_RECEIPT, /* a receipt */
 };
 
 /* Judge a tombstone or an expired value. SHED_DROP records it as shed, and the

@@ -29,7 +29,7 @@ USES_THREAD_LOCAL void
 store_lock_lazily(struct store *store, uint32_t slot)
 {
     if (store->is_single) return;
-    if (lock_order.sets == SETS_HOLD_NONE) {
+    if (lock_order.sets == SETS_MODE_NONE) {
         lock_take(&store->slots[slot].lock);
     } else {
         lock_in_sets(store, slot);

@@ -4,7 +4,7 @@
  * Each slot has its own lock, tables, clock and digest. A function that takes a
  * struct store_key requires the caller to hold that key's slot lock. A function
  * marked "unlocked" takes locks itself and must be called without any, unless
- * `all_held` says that the caller holds all of them. Lock slots in ascending
+ * `all_locked` says that the caller holds all of them. Lock slots in ascending
  * order, and never wait while holding one. wall_ms is Unix time in
  * milliseconds.
  *
@@ -183,7 +183,7 @@ bool store_may_edit_in_place(const struct store *store,
                              const struct store_key *key,
                              const struct object *object);
 
-/* ---- many keys; unlocked unless all_held ---- */
+/* ---- many keys; unlocked unless all_locked ---- */
 
 /* Called with the slot locked; must not change the store. */
 typedef void store_visit(void *context, const struct object *object);
@@ -199,16 +199,16 @@ struct store_span {
  * cursor, or 0 at the end. A key that exists throughout the scan is visited at
  * least once. */
 uint64_t store_scan(struct store *store, uint32_t db, struct store_span span,
-                    uint64_t count, bool all_held, int64_t wall_ms,
+                    uint64_t count, bool all_locked, int64_t wall_ms,
                     store_visit *visit, void *context);
 /* A random live object's key, copied into *name (its memory grows, the caller
  * frees); false if the database is empty. */
 struct buf;
-bool store_random(struct store *store, uint32_t db, bool all_held,
+bool store_random(struct store *store, uint32_t db, bool all_locked,
                   int64_t wall_ms, struct buf *name);
 /* Remove all keys of a database, or of all if db < 0. In a ring this raises the
  * floor of every slot. */
-void store_flush(struct store *store, int32_t db, bool all_held,
+void store_flush(struct store *store, int32_t db, bool all_locked,
                  int64_t wall_ms);
 /* Return a number above every database that has had an entry. */
 uint32_t store_db_end(const struct store *store);
@@ -247,12 +247,12 @@ uint32_t store_expiry_tick(const struct store *store);
 uint32_t store_swept_tick(const struct store *store);
 /* While paused, expired keys are hidden, and removed only by writes. */
 void store_pause_expiry(struct store *store, bool is_paused);
-/* Start or stop holding expired keys, for import-mode. A held key is live,
+/* Start or stop keeping expired keys, for import-mode. A kept key is live,
  * except to scans. The change applies to calls with a later wall_ms, so a
  * command that is running does not see it. */
-void store_hold_expired(struct store *store, bool holds, int64_t wall_ms);
+void store_keep_expired(struct store *store, bool keeps, int64_t wall_ms);
 /* Return the time with which to compare an expiry: wall_ms, or 0 while expired
- * keys are held. */
+ * keys are kept. */
 int64_t store_expiry_clock(const struct store *store, int64_t wall_ms);
 /* Call about every 100 ms. Measures memory, expires keys, purges tombstones and
  * compresses cold values, each within a budget. Returns the result of

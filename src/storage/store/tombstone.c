@@ -51,7 +51,7 @@ try_shed(struct store *store, uint32_t slot, const struct object *object)
     struct kept_tombstones *kept = &store->ring->slots[slot].kept;
     enum shed_verdict verdict = shed_judge(store, slot, object);
 
-    if (verdict == SHED_SPARED || verdict == SHED_HELD) {
+    if (verdict == SHED_SPARED || verdict == SHED_RECEIPT) {
         kept->count++;
         if (verdict == SHED_SPARED)
             kept->spared_bytes += object_total_bytes(object);

@@ -132,7 +132,7 @@ void
 ledger_init(struct ledger *ledger, struct ledger_totals *totals)
 {
     *ledger = (struct ledger){.totals = totals};
-    chain_init(&ledger->records);
+    dlist_init(&ledger->records);
 }
 
 /* Writers hold the lock. An atomic addition would wait for the new record to
@@ -238,7 +238,7 @@ add_record(struct ledger *ledger, struct bytes encoded, size_t keys,
                        hash_at(&record->note, i));
     }
     hash_index_add(&ledger->by_id, &record->by_id, record->note.transaction);
-    chain_append(&ledger->records, &record->in_ledger);
+    dlist_append(&ledger->records, &record->in_ledger);
     count_record(ledger, record, 1);
 }
 
@@ -254,7 +254,7 @@ remove_record(struct ledger *ledger, struct ledger_record *record)
             hash_index_remove(index, &record->locks[i].by_key);
     }
     hash_index_remove(&ledger->by_id, &record->by_id);
-    chain_remove(&record->in_ledger);
+    dlist_remove(&record->in_ledger);
     mem_free(record);
 }
 
@@ -308,8 +308,8 @@ void
 ledger_settle(struct ledger *ledger, struct ledger_record *record)
 {
     record->is_settled = true;
-    chain_remove(&record->in_ledger);
-    chain_append(ledger->records.next, &record->in_ledger);
+    dlist_remove(&record->in_ledger);
+    dlist_append(ledger->records.next, &record->in_ledger);
 }
 
 void
@@ -343,7 +343,7 @@ ledger_holder(const struct ledger *ledger, uint64_t key_hash)
 struct ledger_record *
 ledger_next(const struct ledger *ledger, const struct ledger_record *record)
 {
-    struct chain *link =
+    struct dlist *link =
         record != NULL ? record->in_ledger.next : ledger->records.next;
 
     return link != &ledger->records
@@ -354,7 +354,7 @@ ledger_next(const struct ledger *ledger, const struct ledger_record *record)
 struct ledger_record *
 ledger_previous(const struct ledger *ledger, const struct ledger_record *record)
 {
-    struct chain *link =
+    struct dlist *link =
         record != NULL ? record->in_ledger.prev : ledger->records.prev;
 
     return link != &ledger->records

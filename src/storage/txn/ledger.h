@@ -23,7 +23,7 @@
 #define STORAGE_TXN_LEDGER_H
 
 #include "base/buf.h"
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/hash_index.h"
 
 #include <stdatomic.h>
@@ -52,7 +52,7 @@ struct ledger_access {
 };
 
 enum { LEDGER_SET_BYTES = 8, LEDGER_KEY_BYTES = 10 };
-enum { FLUSH_LOCK_HASH = 0 }; /* the key of a prepare that holds for a flush */
+enum { FLUSH_LOCK_HASH = 0 }; /* the key of a prepare that locks for a flush */
 
 struct ledger_note {
     enum ledger_kind kind;
@@ -76,7 +76,7 @@ struct ledger_lock {
 struct ledger_record {
     struct ledger_note note; /* borrows from this record */
     struct hash_link by_id;
-    struct chain in_ledger;
+    struct dlist in_ledger;
     size_t bytes;
     /* Only this copy knows these. */
     uint64_t serial; /* larger in younger records */
@@ -121,7 +121,7 @@ struct ledger_totals {
 
 struct ledger {
     struct ledger_totals *totals;
-    struct chain records;
+    struct dlist records;
     struct hash_index by_id, by_key, by_held_key;
     uint32_t prepares, holds;
     size_t bytes;

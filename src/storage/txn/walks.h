@@ -10,7 +10,7 @@
 #ifndef STORAGE_TXN_WALKS_H
 #define STORAGE_TXN_WALKS_H
 
-#include "storage/txn/hold_id.h"
+#include "storage/txn/lock_id.h"
 
 /* With no slot locked. Return false if a transaction holds all keys. */
 static inline bool
@@ -19,7 +19,7 @@ walks_begin(struct leases *leases, struct store *store)
     bool is_admitted;
 
     store_lock(store, 0);
-    is_admitted = !hold_id_has_all_leases(leases);
+    is_admitted = !lock_id_has_all_leases(leases);
     if (is_admitted) atomic_fetch_add(&leases->walks, 1);
     store_unlock(store, 0);
     return is_admitted;

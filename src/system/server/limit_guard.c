@@ -172,7 +172,7 @@ set_state(struct limit_guard *guard, struct node *node, enum limit_state state)
         state == LIMIT_UNJUDGED && guard->has_peers;
     if (state != LIMIT_HELD) node_shared(node)->holds_limit = false;
     lock_take(ring_lock(node_ring(node)));
-    members_hold_claim(ring_members(node_ring(node)), state == LIMIT_UNJUDGED);
+    members_pause_claim(ring_members(node_ring(node)), state == LIMIT_UNJUDGED);
     lock_drop(ring_lock(node_ring(node)));
 }
 

@@ -102,8 +102,8 @@ server_effects_apply_memory_limit(struct server *server)
                 : (enum store_policy)settings_int(settings,
                                                   SETTING_MAXMEMORY_POLICY);
 
-    if (imports) cmd_expect_held_keys(node_shared(server->node));
-    store_hold_expired(store, imports, wall_time_ms(server->node));
+    if (imports) cmd_expect_kept_keys(node_shared(server->node));
+    store_keep_expired(store, imports, wall_time_ms(server->node));
     store_approach_limit(
         store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY), policy);
     return atomic_exchange(&server->policy, policy) != policy &&

@@ -43,7 +43,7 @@ schedule(void *context, uint32_t node, uint32_t worker)
 
     (void)context;
     if (ms == 0 || node != hold.node || lock_order.is_writing == hold.is_read ||
-        lock_order.sets != SETS_HOLD_EXECUTING)
+        lock_order.sets != SETS_MODE_EXECUTING)
         return SIM_GO_ON;
     hold.passed += sim_is_locked(world.sim, node, hold.slot);
     if (hold.passed < hold.point) return SIM_GO_ON;
@@ -333,7 +333,7 @@ await_background(void *context, uint32_t node, uint32_t worker)
     uint32_t *stopped = context;
 
     if (node != hold.node || !lock_order.is_writing ||
-        lock_order.sets != SETS_HOLD_EXECUTING || (*stopped >> worker & 1) ||
+        lock_order.sets != SETS_MODE_EXECUTING || (*stopped >> worker & 1) ||
         (worker == 2 && !sim_is_locked(world.sim, node, hold.slot)))
         return SIM_GO_ON;
     *stopped |= 1U << worker;

@@ -417,7 +417,7 @@ CASE(heirs, a_later_era_that_only_an_empty_node_has_is_dropped)
 
     miss_an_era(sim);
     start(sim, 3, 3);
-    members_hold_claim(sim_members(sim, 3), true);
+    members_pause_claim(sim_members(sim, 3), true);
     AWAIT(sim, 5000, members_era(sim_members(sim, 3)) == 1);
     sim_heal(sim);
     sim_partition(sim, 010, 7);
@@ -425,7 +425,7 @@ CASE(heirs, a_later_era_that_only_an_empty_node_has_is_dropped)
     AWAIT(sim, LONG_MS, has_forced(sim, 0) && check_is_quiet(sim, 3, NULL));
     sim_heal(sim);
     AWAIT(sim, 20000, has_forced(sim, 3));
-    members_hold_claim(sim_members(sim, 3), false);
+    members_pause_claim(sim_members(sim, 3), false);
     (void)sim_run_for(sim, 5000);
     cr_assert(!is_removed(sim, 1) && !is_removed(sim, 2));
     recovers_with_keys(sim, 4);

@@ -128,7 +128,7 @@ uses_write_of_outage(bool is_freeze, bool is_at_returner)
     (void)snprintf(line, sizeof(line), "GET %s", key);
     SAYS(sim, node, line, "$4\r\nnew+\r\n");
     (void)sim_run_for(sim, 1000);
-    cr_expect(sim_sets(sim, node)->held_writes.holders == NULL);
+    cr_expect(sim_sets(sim, node)->peer_writes.holders == NULL);
     sim_free(sim);
 }
 

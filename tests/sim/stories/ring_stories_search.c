@@ -242,7 +242,7 @@ stop_in_handover(void *context, uint32_t node, uint32_t worker)
     struct handover *handover = context;
 
     if (handover->is_stopped || worker != 0 ||
-        lock_order.sets != SETS_HOLD_NONE ||
+        lock_order.sets != SETS_MODE_NONE ||
         coord_probe_surplus_sets(sim_node(handover->sim, node)) == 0)
         return SIM_GO_ON;
     handover->node = node;

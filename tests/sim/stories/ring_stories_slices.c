@@ -103,7 +103,7 @@ count_held(void)
 
         (void)snprintf(name, sizeof(name), "key:%u", i);
         key = store_key(sim_store(sim, 1), 0, bytes_str(name));
-        held += store_key_is_held(sim_store(sim, 1), &key);
+        held += store_key_is_leaving(sim_store(sim, 1), &key);
     }
     return held;
 }

@@ -99,8 +99,8 @@ leaders_of(const struct ordered_world *world)
             while (ids[at] != 0 && ids[at] != local->set->id)
                 ASSERT(++at < SETS_MOST);
             ids[at] = local->set->id;
-            if (rset_held_tenure(local->log) <= tenures[at]) continue;
-            tenures[at] = rset_held_tenure(local->log);
+            if (rset_own_tenure(local->log) <= tenures[at]) continue;
+            tenures[at] = rset_own_tenure(local->log);
             leaders.node = node % HOMES;
         }
     }

@@ -255,7 +255,7 @@ change_many(struct world *world)
         break;
     case 5:
         world->holds_expired = !world->holds_expired;
-        store_hold_expired(store, world->holds_expired, world->wall_ms++);
+        store_keep_expired(store, world->holds_expired, world->wall_ms++);
         break;
     case 6:
         define(world, (uint32_t)rng_below(&world->rng, 2));

@@ -44,7 +44,7 @@ CASE(runner, clients_that_gave_way_to_links_get_the_next_turn)
     set_up();
     run_shared(&shared_runner, &worker_loop);
     cr_expect(eq(int, served_count, 0));
-    worker_loop.is_held = true;
+    worker_loop.is_gathering = true;
     run_shared(&shared_runner, &worker_loop);
     cr_expect(served_first == &client_source);
 }

@@ -622,7 +622,7 @@ CASE(cold_collections, a_write_that_makes_room_opens_no_step)
     store_limit(store, 1, POLICY_ALLKEYS_LRU);
     store_set_order(store, &order);
     lock_order =
-        (struct lock_order){.sets = SETS_HOLD_EXECUTING, .is_writing = true};
+        (struct lock_order){.sets = SETS_MODE_EXECUTING, .is_writing = true};
     store_tier_room(store, WALL);
     cr_expect(is_cold(store, &key) && lock_order.is_writing);
     cr_expect(steps == 0);

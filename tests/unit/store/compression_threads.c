@@ -24,9 +24,9 @@ work(void *context)
 
     for (uint32_t i = job->first; i < PAGES; i += WRITERS) {
         /* As in a ring, half of the values wait for any thread. */
-        lock_order.sets = i % 2 ? SETS_HOLD_EXCLUSIVE : SETS_HOLD_NONE;
+        lock_order.sets = i % 2 ? SETS_MODE_EXCLUSIVE : SETS_MODE_NONE;
         job->refused += !page_write(job->store, i, PAGE_NOISE);
-        lock_order.sets = SETS_HOLD_NONE;
+        lock_order.sets = SETS_MODE_NONE;
         if (i % 8 == 0) (void)store_compress_postponed(job->store);
         job->wrong +=
             !page_read(job->store, i % (WRITERS * HOT_PAGES), STORE_TOUCH);

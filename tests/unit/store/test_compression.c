@@ -216,9 +216,9 @@ write_under_the_sets_lock(struct store *store, uint32_t number)
 {
     bool is_written;
 
-    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    lock_order.sets = SETS_MODE_EXCLUSIVE;
     is_written = page_write(store, number, PAGE_NOISE);
-    lock_order.sets = SETS_HOLD_NONE;
+    lock_order.sets = SETS_MODE_NONE;
     return is_written;
 }
 

@@ -1,6 +1,6 @@
 #include "cluster/replication/hints/copies.h"
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/memory.h"
 
 enum {

@@ -72,7 +72,7 @@ anti_entropy_receive(struct local_set *local, uint32_t from,
 {
     struct comparison *comparison = &local->comparison;
     struct wire_reader reader = wire_reader(message);
-    bool is_answer = rset_info(local->log).holds_tenure;
+    bool is_answer = rset_info(local->log).has_tenure;
     uint64_t id = wire_varint(&reader), first = wire_varint(&reader);
     uint64_t word = wire_u64(&reader);
 

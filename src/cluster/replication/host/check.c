@@ -112,7 +112,7 @@ host_check_applied(const struct local_set *local, struct bytes changes)
 void
 host_check_dropped(const struct local_set *local, uint32_t slot)
 {
-    ASSERT_RULE(8, local != NULL && (rset_held_tenure(local->log) != 0 ||
+    ASSERT_RULE(8, local != NULL && (rset_own_tenure(local->log) != 0 ||
                                      rset_outage(local->log).is_detached));
     ASSERT_RULE(8, local->sets->ledgers.locks[slot] == 0);
 }

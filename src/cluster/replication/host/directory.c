@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/local_set.h"
 
@@ -370,7 +370,7 @@ update_announcement(struct sets *sets)
         wire_put_u64(list, info.is_established ? info.tenure : 0);
     }
     list_interim_sets(&sets->present, list);
-    wire_put_raw(list, buf_bytes(&sets->held_writes.items));
+    wire_put_raw(list, buf_bytes(&sets->peer_writes.items));
     if (sets->is_mute) {
         list->used = 0;
         wire_put_u64(list, 0);
@@ -397,7 +397,7 @@ directory_publish(struct sets *sets)
 
     has_changed |= update_primaries(sets, &sets->before);
     has_changed |= update_primaries(sets, &sets->present);
-    held_writes_follow(sets); /* before any command can see a new primary */
+    peer_writes_follow(sets); /* before any command can see a new primary */
     if (has_changed || sets->time.now_ms >= sets->next_wait_ends_ms) {
         sets->next_wait_ends_ms = INT64_MAX;
         find_next_wait(sets, &sets->before);

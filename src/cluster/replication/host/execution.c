@@ -11,8 +11,8 @@ execution_begin(struct local_set *local, uint32_t worker,
     struct sets *sets = local->sets;
     struct set_execution *execution;
 
-    if (lock_order.sets == SETS_HOLD_EXCLUSIVE) return;
-    ASSERT(lock_order.sets == SETS_HOLD_SHARED && !sets->is_closed);
+    if (lock_order.sets == SETS_MODE_EXCLUSIVE) return;
+    ASSERT(lock_order.sets == SETS_MODE_SHARED && !sets->is_closed);
     execution = &sets->executions[worker];
     lock_take(&execution->lock);
     execution->local = local;
@@ -24,7 +24,7 @@ execution_begin(struct local_set *local, uint32_t worker,
     if (request != NULL) rset_begin_write(local->log);
     lock_order.worker = (uint8_t)worker;
     lock_order.is_writing = request != NULL;
-    guard_drop(sets, SETS_HOLD_EXECUTING);
+    guard_drop(sets, SETS_MODE_EXECUTING);
 }
 
 void
@@ -32,9 +32,9 @@ execution_end(struct sets *sets)
 {
     struct set_execution *execution;
 
-    if (lock_order.sets == SETS_HOLD_EXCLUSIVE) return;
+    if (lock_order.sets == SETS_MODE_EXCLUSIVE) return;
     (void)execution_lock(sets);
-    ASSERT(lock_order.sets == SETS_HOLD_RETURNED);
+    ASSERT(lock_order.sets == SETS_MODE_RETURNED);
     execution = &sets->executions[lock_order.worker];
     if (execution->request != NULL)
         sets->has_delayed_election |= rset_end_write(execution->local->log);

@@ -21,8 +21,8 @@ void execution_end(struct sets *sets);
 static inline bool
 execution_lock(struct sets *sets)
 {
-    if (lock_order.sets != SETS_HOLD_EXECUTING) return false;
-    guard_take(sets, SETS_HOLD_RETURNED);
+    if (lock_order.sets != SETS_MODE_EXECUTING) return false;
+    guard_take(sets, SETS_MODE_RETURNED);
     return true;
 }
 
@@ -30,7 +30,7 @@ execution_lock(struct sets *sets)
 static inline void
 execution_unlock(struct sets *sets, bool was_taken)
 {
-    if (was_taken) guard_drop(sets, SETS_HOLD_EXECUTING);
+    if (was_taken) guard_drop(sets, SETS_MODE_EXECUTING);
 }
 
 /* Around a brief read under a lease. It is not admitted, so exclusive use does
@@ -38,14 +38,14 @@ execution_unlock(struct sets *sets, bool was_taken)
 static inline void
 execution_begin_leased(uint32_t worker)
 {
-    lock_order.sets = SETS_HOLD_EXECUTING;
+    lock_order.sets = SETS_MODE_EXECUTING;
     lock_order.worker = (uint8_t)worker;
 }
 
 static inline void
 execution_end_leased(void)
 {
-    lock_order.sets = SETS_HOLD_NONE;
+    lock_order.sets = SETS_MODE_NONE;
 }
 
 /* In lock_order.worker, beside the index, while the sets are not held. */

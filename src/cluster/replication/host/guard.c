@@ -6,26 +6,26 @@
 #include "cluster/replication/host/durable.h"
 
 USES_THREAD_LOCAL void
-guard_take(struct sets *sets, enum sets_hold hold)
+guard_take(struct sets *sets, enum sets_mode mode)
 {
     lock_yield();
     lock_take(&sets->lock);
-    lock_order.sets = (uint8_t)hold;
+    lock_order.sets = (uint8_t)mode;
     if (sets->config.workers > 1) sets->locked_ticks -= ticks_now();
 }
 
 USES_THREAD_LOCAL void
-guard_drop(struct sets *sets, enum sets_hold hold)
+guard_drop(struct sets *sets, enum sets_mode mode)
 {
     if (sets->config.workers > 1) {
-        if (lock_order.sets == SETS_HOLD_EXCLUSIVE)
+        if (lock_order.sets == SETS_MODE_EXCLUSIVE)
             sets->leases.is_suspended = false;
         sets->locked_ticks += ticks_now();
         atomic_store_explicit(&sets->status.locked_ticks, sets->locked_ticks,
                               memory_order_relaxed);
         lock_yield();
     }
-    lock_order.sets = (uint8_t)hold;
+    lock_order.sets = (uint8_t)mode;
     lock_drop(&sets->lock);
     lock_yield();
 }
@@ -49,12 +49,12 @@ advance_time(struct sets *sets, int64_t now_ms)
 USES_THREAD_LOCAL void
 guard_share(struct sets *sets, struct sets_time time)
 {
-    ASSERT(lock_order.sets == SETS_HOLD_NONE);
+    ASSERT(lock_order.sets == SETS_MODE_NONE);
     for (;;) {
-        guard_take(sets, sets->config.workers > 1 ? SETS_HOLD_SHARED
-                                                  : SETS_HOLD_EXCLUSIVE);
+        guard_take(sets, sets->config.workers > 1 ? SETS_MODE_SHARED
+                                                  : SETS_MODE_EXCLUSIVE);
         if (LIKELY(!sets->is_closed)) break;
-        guard_drop(sets, SETS_HOLD_NONE);
+        guard_drop(sets, SETS_MODE_NONE);
         lock_take(&sets->gate);
         lock_drop(&sets->gate);
     }
@@ -70,7 +70,7 @@ await_executions(struct sets *sets, bool must)
 
     lock_take(&sets->gate);
     sets->is_closed = true;
-    guard_drop(sets, SETS_HOLD_NONE);
+    guard_drop(sets, SETS_MODE_NONE);
     for (; left != 0; left &= left - 1) {
         struct set_execution *execution =
             &sets->executions[__builtin_ctzll(left)];
@@ -83,7 +83,7 @@ await_executions(struct sets *sets, bool must)
         }
         lock_drop(&execution->lock);
     }
-    guard_take(sets, SETS_HOLD_SHARED);
+    guard_take(sets, SETS_MODE_SHARED);
     sets->is_closed = false;
     lock_drop(&sets->gate);
 }
@@ -92,14 +92,14 @@ static void
 become_exclusive(struct sets *sets)
 {
     sets->leases.is_suspended = true;
-    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    lock_order.sets = SETS_MODE_EXCLUSIVE;
 }
 
 USES_THREAD_LOCAL void
 guard_exclude(struct sets *sets)
 {
-    if (lock_order.sets == SETS_HOLD_EXCLUSIVE) return;
-    ASSERT(lock_order.sets == SETS_HOLD_SHARED);
+    if (lock_order.sets == SETS_MODE_EXCLUSIVE) return;
+    ASSERT(lock_order.sets == SETS_MODE_SHARED);
     if (sets->executing != 0) await_executions(sets, true);
     ASSERT(sets->executing == 0);
     become_exclusive(sets);
@@ -108,8 +108,8 @@ guard_exclude(struct sets *sets)
 bool
 guard_try_exclude(struct sets *sets)
 {
-    if (lock_order.sets != SETS_HOLD_SHARED)
-        return lock_order.sets == SETS_HOLD_EXCLUSIVE;
+    if (lock_order.sets != SETS_MODE_SHARED)
+        return lock_order.sets == SETS_MODE_EXCLUSIVE;
     for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
         if (sets->executions[__builtin_ctzll(left)].is_overdue) return false;
     }
@@ -147,7 +147,7 @@ void
 guard_leave(struct sets *sets)
 {
     guard_commit(sets);
-    guard_drop(sets, SETS_HOLD_NONE);
+    guard_drop(sets, SETS_MODE_NONE);
 }
 
 void

@@ -24,8 +24,8 @@ void guard_commit(struct sets *sets);
 void guard_leave(struct sets *sets);
 
 /* For execution.h: these ignore the gate, and leave the step open. */
-void guard_take(struct sets *sets, enum sets_hold hold);
-void guard_drop(struct sets *sets, enum sets_hold hold);
+void guard_take(struct sets *sets, enum sets_mode mode);
+void guard_drop(struct sets *sets, enum sets_mode mode);
 
 /* Something may have to be sent. */
 void guard_note_due(struct sets *sets);

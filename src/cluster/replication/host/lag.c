@@ -30,13 +30,13 @@ sample(struct local_set *local, int64_t now_ms)
 {
     struct rset_info info = rset_info(local->log);
 
-    if (!info.holds_tenure && local->has_provisional) {
+    if (!info.has_tenure && local->has_provisional) {
         sample_fork(local, info.position.index, now_ms);
         return;
     }
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         struct lag_probe *probe = &local->lag[i];
-        uint64_t acknowledged = info.holds_tenure
+        uint64_t acknowledged = info.has_tenure
                                     ? rset_follower(local->log, i).acknowledged
                                     : UINT64_MAX;
 
@@ -160,7 +160,7 @@ sets_lag_entries(struct sets *sets, uint32_t node)
         int member = ring_set_member_index(local->set, node);
         struct rset_follower follower;
 
-        if (member < 0 || rset_held_tenure(local->log) == 0) continue;
+        if (member < 0 || rset_own_tenure(local->log) == 0) continue;
         follower = rset_follower(local->log, (uint32_t)member);
         if (follower.keeps_up && follower.acknowledged > 0)
             count += rset_last_index(local->log) - follower.acknowledged;
@@ -198,7 +198,7 @@ sets_lag_stands_out(struct sets *sets, uint32_t node, int64_t least_ms)
     for (uint32_t at = 0; !is_so && (local = sets_next_local(sets, &at));) {
         int member = ring_set_member_index(local->set, node);
 
-        is_so = member >= 0 && rset_held_tenure(local->log) != 0 &&
+        is_so = member >= 0 && rset_own_tenure(local->log) != 0 &&
                 stands_out(local, (uint32_t)member, least_ms);
     }
     lock_drop(&sets->lock);

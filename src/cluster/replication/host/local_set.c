@@ -133,7 +133,7 @@ on_log(void *context, struct position position, struct bytes header,
     (void)changes;
     if (UNLIKELY(position.tenure != local->fenced_tenure)) {
         local->fenced_tenure = position.tenure;
-        if (rset_info(local->log).holds_tenure) guard_fence(local->sets);
+        if (rset_info(local->log).has_tenure) guard_fence(local->sets);
     }
     durable_append(local, position, header);
 }
@@ -336,8 +336,7 @@ start_log(struct local_set *local, struct local_start start)
     read_leases_begin(local);
     rset_withhold(local->log, local->has_provisional, 0);
     rset_start(local->log, is_old_copy ? RSET_INTACT : start.how);
-    if (is_old_copy && !rset_info(local->log).holds_tenure)
-        rset_fork(local->log);
+    if (is_old_copy && !rset_info(local->log).has_tenure) rset_fork(local->log);
     rset_table_attach(sets->table, set->id);
     local_set_refresh(local);
     guard_note_progress(sets);
@@ -396,7 +395,7 @@ local_set_free(struct local_set *local)
 }
 
 /* Reachability is ignored. Members learn of it at different times, so their
- * ranks would differ whenever the node flaps. */
+ * priorities would differ whenever the node flaps. */
 static uint32_t
 hindered_members(const struct local_set *local)
 {
@@ -413,10 +412,10 @@ hindered_members(const struct local_set *local)
     return members;
 }
 
-/* A hindered primary hands over to any member of a higher rank. With a home
+/* A hindered primary hands over to any member of a higher priority. With a home
  * data centre, only the members there have one. */
-static enum rset_rank
-rank_in(const struct local_set *local)
+static enum rset_priority
+priority_in(const struct local_set *local)
 {
     const struct sets *sets = local->sets;
     const struct ring_sets *table = sets->present.table;
@@ -450,7 +449,7 @@ local_set_refresh(struct local_set *local)
     rset_note_disk(local->log, sets->disk);
     rset_avoid(local->log, hindered_members(local) | (uint32_t)!sets->may_lead
                                                          << local->self);
-    rset_prefer(local->log, rank_in(local));
+    rset_prefer(local->log, priority_in(local));
     if (sets->is_stopping) {
         rset_stop(local->log);
     } else {
@@ -596,7 +595,7 @@ local_set_raise_horizon(struct local_set *local, struct stamp horizon)
     wire_put_u8(changes, LOCAL_SET_HORIZON);
     wire_put_u64(changes, horizon.bits);
     raise_horizon(local, horizon);
-    if (!rset_info(local->log).holds_tenure) return;
+    if (!rset_info(local->log).has_tenure) return;
     local->horizon_index =
         local_set_append(local, NULL, bytes_of(NULL, 0), buf_bytes(changes))
             .index;

@@ -135,7 +135,7 @@ lost_quorum_check(struct local_set *local)
 {
     if (LIKELY(!has_lost_quorum(local))) return;
     guard_exclude(local->sets);
-    if (!rset_info(local->log).holds_tenure) return;
+    if (!rset_info(local->log).has_tenure) return;
     rset_accept_losses(local->log);
     if (rset_outage(local->log).may_append && !local->is_handed_over)
         discard(local);

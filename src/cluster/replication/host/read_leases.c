@@ -200,7 +200,7 @@ update_credit(struct local_set *local)
 
     if (reads > 0) demand->read_ms = local->sets->time.now_ms;
     demand->credit += READ_CREDIT * reads;
-    if (!info.holds_tenure && info.position.index > demand->index)
+    if (!info.has_tenure && info.position.index > demand->index)
         demand->credit -= (int64_t)(info.position.index - demand->index);
     demand->index = info.position.index;
     if (demand->credit < 0) demand->credit = 0;

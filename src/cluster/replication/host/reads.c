@@ -121,7 +121,7 @@ reads_receive(struct local_set *local, struct bytes report)
 {
     struct store *store = local->sets->config.store;
     struct wire_reader reader = wire_reader(report);
-    bool is_primary = rset_info(local->log).holds_tenure;
+    bool is_primary = rset_info(local->log).has_tenure;
 
     while (!wire_is_done(&reader)) {
         struct store_key keys[PREFETCH_KEYS];

@@ -54,7 +54,7 @@ has_other_whole_copy(const struct local_set *local)
 {
     struct rset_info info = rset_info(local->log);
 
-    if (!info.holds_tenure) return info.primary != RSET_NO_OWNER;
+    if (!info.has_tenure) return info.primary != RSET_NO_OWNER;
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         if (i != local->self && rset_follower(local->log, i).keeps_up)
             return true;
@@ -69,7 +69,7 @@ may_drop_unreadable(const struct local_set *local)
 {
     struct rset_info info = rset_info(local->log);
 
-    return info.holds_tenure
+    return info.has_tenure
                ? rset_has_successor(local->log) || local->repairing != 0
                : has_other_whole_copy(local);
 }
@@ -101,13 +101,13 @@ is_suspect(const struct local_set *local)
 {
     struct rset_info info = rset_info(local->log);
     const struct sets *sets = local->sets;
-    bool is_source = info.holds_tenure || distance_may_feed(local);
+    bool is_source = info.has_tenure || distance_may_feed(local);
 
     for (uint32_t i = 0; is_source && i < sets->peer_count; i++) {
         int member = ring_set_member_index(local->set, sets->peers[i].node);
 
         if (member >= 0 && sets->peers[i].is_reachable &&
-            (info.holds_tenure || !sets->peers[i].is_distant) &&
+            (info.has_tenure || !sets->peers[i].is_distant) &&
             !rset_follower(local->log, (uint32_t)member).keeps_up)
             return true;
     }

@@ -136,7 +136,7 @@ sets_note_lost_values(struct sets *sets, struct sets_time time)
 }
 
 bool
-sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time)
+sets_lock_log(struct sets *sets, uint64_t below_id, struct sets_time time)
 {
     uint64_t id;
 

@@ -45,7 +45,7 @@ void sets_note_lost_values(struct sets *sets, struct sets_time time);
  * record, or needs a segment below `below_id`. The lock is held in either case.
  * Only with a `below_id` of 0 may the caller lock slots.
  */
-bool sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time);
+bool sets_lock_log(struct sets *sets, uint64_t below_id, struct sets_time time);
 void sets_release_log(struct sets *sets);
 
 /* A background read has ended (persist/cold_reads.h). Takes no lock. */

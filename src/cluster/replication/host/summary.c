@@ -92,7 +92,7 @@ add_set(struct summary *summary, const struct local_set *local)
         .id = set->id,
         .tenure = info.tenure,
         .holder = holder != RSET_NO_OWNER ? set->members[holder] : RING_NOBODY,
-        .holds_tenure = info.holds_tenure,
+        .has_tenure = info.has_tenure,
         .has_committed = info.is_established,
         .is_settled = local_set_is_settled(local),
     };

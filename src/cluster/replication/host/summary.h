@@ -23,7 +23,7 @@ struct summary_set {
     uint64_t id;
     uint64_t tenure;    /* the highest that this node has promised */
     uint16_t holder;    /* its primary, if that is reachable */
-    bool holds_tenure;  /* this node is that primary */
+    bool has_tenure;    /* this node is that primary */
     bool has_committed; /* and takes ordered writes */
     bool is_settled;
     uint8_t dirty_count;

@@ -30,7 +30,7 @@ begin_dropping(void *context)
 {
     struct sets *sets = context;
 
-    if (lock_order.sets != SETS_HOLD_NONE) return false;
+    if (lock_order.sets != SETS_MODE_NONE) return false;
     guard_share(sets, (struct sets_time){0});
     if (sets->sloppy.keys.unclean_count > 0) guard_exclude(sets); /* traces */
     lock_order.is_dropping = true;
@@ -131,7 +131,7 @@ append_drops(struct sets *sets)
     wire_put_varint(&sets->changes, sets->drop_entry.counts[DROP_EXPIRED]);
     wire_put_varint(&sets->changes, sets->drop_entry.counts[DROP_EVICTED]);
     wire_put_raw(&sets->changes, buf_bytes(&sets->drop_entry.items));
-    if (rset_info(local->log).holds_tenure)
+    if (rset_info(local->log).has_tenure)
         (void)local_set_append(local, NULL, bytes_of(NULL, 0),
                                buf_bytes(&sets->changes));
     sets->drop_entry.local = NULL;
@@ -170,13 +170,13 @@ encode_drops(struct sets *sets, bool is_locked)
 static void
 note_visited(void *context)
 {
-    if (lock_order.sets == SETS_HOLD_SHARED) encode_drops(context, true);
+    if (lock_order.sets == SETS_MODE_SHARED) encode_drops(context, true);
 }
 
 static bool
 exclude(void *context, bool must)
 {
-    if (lock_order.sets == SETS_HOLD_SHARED) append_drops(context);
+    if (lock_order.sets == SETS_MODE_SHARED) append_drops(context);
     if (must) guard_exclude(context);
     return guard_try_exclude(context);
 }
@@ -210,10 +210,10 @@ note_read(void *context, uint32_t slot, uint64_t hash)
         sets->config.view->auto_copies > RING_AUTO_COPIES)
         return;
     slot &= ~(uint32_t)ORDER_READ_REPEATED;
-    if (lock_order.sets == SETS_HOLD_EXECUTING ||
+    if (lock_order.sets == SETS_MODE_EXECUTING ||
         (lock_order.worker & EXECUTION_IN_BRANCH)) {
         reads_keep(&sets->executions[worker], slot, hash);
-    } else if (lock_order.sets != SETS_HOLD_NONE && !lock_order.is_dropping &&
+    } else if (lock_order.sets != SETS_MODE_NONE && !lock_order.is_dropping &&
                (local = sets_local_of_slot(sets, slot % STORE_READ_MISSED))) {
         reads_note(local, slot, hash);
     }

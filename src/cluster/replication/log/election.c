@@ -138,10 +138,10 @@ defers_to_prompt_owner(const struct rset *set)
 
     if (set->avoided == 0 || has_quorum(set, group, self)) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        uint8_t rank = set->owners[i].status.wants_to_lead;
+        uint8_t priority = set->owners[i].status.wants_to_lead;
 
-        if (includes(group, i) && rank != RSET_ANY &&
-            rank >= set->own->wants_to_lead &&
+        if (includes(group, i) && priority != RSET_ANY &&
+            priority >= set->own->wants_to_lead &&
             has_quorum(set, 1U << i | 1U << self, i))
             return true;
     }
@@ -178,9 +178,10 @@ static const struct set_owner *
 preferred_owner(const struct rset *set)
 {
     const struct set_owner *best = NULL;
-    /* A primary needs no election, so it keeps its rank without the votes. */
-    uint32_t rank = set->own->role == SET_PRIMARY ? (uint32_t)set->rank
-                                                  : set->own->wants_to_lead;
+    /* A primary needs no election, so it keeps its priority without the votes.
+     */
+    uint32_t priority = set->own->role == SET_PRIMARY ? (uint32_t)set->priority
+                                                      : set->own->wants_to_lead;
 
     if (set->is_pinned && set->own->role == SET_PRIMARY &&
         set->own->leader == SET_PRIMARY)
@@ -188,10 +189,10 @@ preferred_owner(const struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_owner *owner = &set->owners[i];
 
-        if (!owner->is_reachable || owner->status.wants_to_lead <= rank)
+        if (!owner->is_reachable || owner->status.wants_to_lead <= priority)
             continue;
         best = owner;
-        rank = owner->status.wants_to_lead;
+        priority = owner->status.wants_to_lead;
     }
     return best;
 }
@@ -205,24 +206,24 @@ is_another_awaited(const struct rset *set)
         const struct set_owner *owner = &set->owners[i];
 
         if ((i == set->options.self || owner->is_reachable) &&
-            owner->status.awaited_rank > set->own->wants_to_lead)
+            owner->status.awaited_priority > set->own->wants_to_lead)
             return true;
     }
     return false;
 }
 
 static void
-update_ranks(struct rset *set)
+update_priorities(struct rset *set)
 {
     struct set_status *own = set->own;
     const struct set_owner *preferred;
 
-    own->wants_to_lead = own->awaited_rank = RSET_ANY;
-    if (set->rank != RSET_ANY && !own->is_stopping && !own->is_forked &&
+    own->wants_to_lead = own->awaited_priority = RSET_ANY;
+    if (set->priority != RSET_ANY && !own->is_stopping && !own->is_forked &&
         has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
-        own->wants_to_lead = (uint8_t)set->rank;
+        own->wants_to_lead = (uint8_t)set->priority;
     if (own->leader == SET_FOLLOWER && (preferred = preferred_owner(set)))
-        own->awaited_rank = preferred->status.wants_to_lead;
+        own->awaited_priority = preferred->status.wants_to_lead;
 }
 
 /* Of two owners that stop at once, neither may rely on the other. */
@@ -501,7 +502,7 @@ set_election_advance(struct rset *set)
     if (own->role != SET_FOLLOWER) review_role(set);
     take_role(set, own->role);
     answer_other_tenures(set);
-    update_ranks(set);
+    update_priorities(set);
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
         !is_another_awaited(set) && successor(set) == RSET_NO_OWNER &&
         !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&

@@ -146,7 +146,7 @@ takes_while_fed(struct rset *set, uint32_t from,
     bool has_body = message->kind != SET_BODY_ENTRIES || message->body.size > 0;
 
     if (message->status.role != SET_PRIMARY) {
-        if (has_body) set->feed.stall_ticks = 0;
+        if (has_body) set->feeding.stall_ticks = 0;
         return true;
     }
     if (!set->own->is_repairing && message->kind != SET_BODY_BEGIN) return true;

@@ -12,7 +12,7 @@ enum {
     IS_FORKED = 64,
     IS_WITHHOLDING = 128,
     DISK_UNIT = 256,     /* times the enum rset_disk */
-    AWAITED_UNIT = 1024, /* times the awaited rank */
+    AWAITED_UNIT = 1024, /* times the awaited priority */
     HAS_DECLINED = 4096,
     CAN_FEED = 8192,
     FEEDER_UNIT = 16384,
@@ -65,7 +65,7 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, status->leader);
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (uint32_t)status->disk * DISK_UNIT |
-                             (uint32_t)status->awaited_rank * AWAITED_UNIT |
+                             (uint32_t)status->awaited_priority * AWAITED_UNIT |
                              (uint32_t)status->feeder * FEEDER_UNIT |
                              (uint32_t)status->may_be_fed * FED_UNIT |
                              (status->can_feed ? CAN_FEED : 0U) |
@@ -108,8 +108,9 @@ set_status_read(struct wire_reader *in)
     status.feeder = (uint8_t)(flags % FED_UNIT / FEEDER_UNIT);
     status.may_be_fed = (uint8_t)(flags / FED_UNIT);
     status.disk = (uint8_t)(flags % AWAITED_UNIT / DISK_UNIT);
-    status.awaited_rank = (uint8_t)(flags % HAS_DECLINED / AWAITED_UNIT);
-    if (status.disk > RSET_DISK_FULL || status.awaited_rank > RSET_FIRST_CHOICE)
+    status.awaited_priority = (uint8_t)(flags % HAS_DECLINED / AWAITED_UNIT);
+    if (status.disk > RSET_DISK_FULL ||
+        status.awaited_priority > RSET_FIRST_CHOICE)
         in->is_bad = true;
     if (flags & WANTS_TO_LEAD)
         status.wants_to_lead =

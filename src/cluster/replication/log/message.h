@@ -46,7 +46,7 @@ struct set_status {
     uint64_t trimmed; /* its backlog starts after this index */
     uint64_t round;   /* a new number asks for a fresh status */
     uint64_t echo;    /* the receiver's last round */
-    /* From here to `awaited_rank`, the fields are compared as bytes. */
+    /* From here to `awaited_priority`, the fields are compared as bytes. */
     enum set_role role;
     enum set_role
         leader; /* of the promise's holder, if reachable and at work */
@@ -60,8 +60,9 @@ struct set_status {
     uint8_t may_be_fed; /* from a primary: a bit for each such follower */
     uint8_t feeder;     /* 1 + the neighbour that is to send it the log, or 0 */
     bool can_feed;      /* it has no feeder, and a prefix of the tenure's log */
-    uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
-    uint8_t awaited_rank;  /* of another owner that it expects to stand */
+    uint8_t
+        wants_to_lead; /* its enum rset_priority, if it would win an election */
+    uint8_t awaited_priority; /* of another owner that it expects to stand */
     struct set_lease_status lease;
 };
 
@@ -71,7 +72,7 @@ set_status_has_same_flags(const struct set_status *a,
 {
     enum {
         FROM = offsetof(struct set_status, role),
-        SIZE = offsetof(struct set_status, awaited_rank) + 1 - FROM
+        SIZE = offsetof(struct set_status, awaited_priority) + 1 - FROM
     };
 
     static_assert(SIZE == 2 * sizeof(enum set_role) + 13, "no padding");

@@ -64,7 +64,8 @@ rset_is_steady(const struct rset *set)
         const struct set_owner *owner = &set->owners[i];
 
         if (owner->status.promise > set->own->promise ||
-            (owner->is_reachable && owner->status.wants_to_lead > set->rank))
+            (owner->is_reachable &&
+             owner->status.wants_to_lead > set->priority))
             return false;
     }
     return set->own->role == SET_PRIMARY && !set->own->is_stopping;
@@ -77,7 +78,7 @@ elect(struct rset *set)
 {
     set->has_delayed_election = set->executing > 0 && !rset_is_steady(set);
     if (!set->has_delayed_election) set_election_advance(set);
-    if (UNLIKELY(set->feed.distant != 0)) set_feed_choose(set);
+    if (UNLIKELY(set->feeding.distant != 0)) set_feeder_choose(set);
 }
 
 static void
@@ -98,7 +99,7 @@ apply_rules(struct rset *set)
         set_stream_spare(set, able);
     }
     (set->leases.is_active ? commit_with_leases : set_commit_advance)(set);
-    if (UNLIKELY(set->feed.distant != 0)) set_feed_allow(set);
+    if (UNLIKELY(set->feeding.distant != 0)) set_feeder_allow(set);
     report_change(set);
 }
 
@@ -199,9 +200,9 @@ rset_resume(struct rset *set)
 }
 
 void
-rset_prefer(struct rset *set, enum rset_rank rank)
+rset_prefer(struct rset *set, enum rset_priority priority)
 {
-    set->rank = rank;
+    set->priority = priority;
     advance(set);
 }
 
@@ -480,7 +481,7 @@ rset_tick(struct rset *set)
 {
     set_election_tick(set);
     set_stream_tick(set);
-    if (set->feed.distant != 0) set_feed_tick(set);
+    if (set->feeding.distant != 0) set_feeder_tick(set);
     set_peers_tick(set);
 }
 
@@ -643,7 +644,7 @@ rset_session(const struct rset *set, size_t index, struct rset_request *last)
 }
 
 uint64_t
-rset_held_tenure(const struct rset *set)
+rset_own_tenure(const struct rset *set)
 {
     return set->own->role == SET_PRIMARY ? set->own->promise : 0;
 }
@@ -681,7 +682,7 @@ rset_info(const struct rset *set)
     return (struct rset_info){
         .primary =
             own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
-        .holds_tenure = own->role == SET_PRIMARY,
+        .has_tenure = own->role == SET_PRIMARY,
         .is_established = rset_is_established(set),
         .tenure = own->promise,
         .position = own->position,

@@ -146,10 +146,10 @@ bool rset_may_stop(const struct rset *set);
 
 /* ---- Events ---- */
 
-enum rset_rank { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
+enum rset_priority { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
 
-/* An owner that has caught up replaces a primary of a lower rank. */
-void rset_prefer(struct rset *set, enum rset_rank rank);
+/* An owner that has caught up replaces a primary of a lower priority. */
+void rset_prefer(struct rset *set, enum rset_priority priority);
 /* Reads ask these owners last; a bit for each. With its own bit, a primary
  * hands over however long its writes must pause for that. */
 void rset_avoid(struct rset *set, uint32_t owners);
@@ -403,7 +403,7 @@ bool rset_repair(struct rset *set, uint32_t follower);
 
 struct rset_info {
     uint32_t primary;    /* a reachable one that can commit, or RSET_NO_OWNER */
-    bool holds_tenure;   /* this is a primary, even if it cannot commit now */
+    bool has_tenure;     /* this is a primary, even if it cannot commit now */
     bool is_established; /* it is `primary`, and its tenure has committed */
     uint64_t tenure;     /* the highest that this owner has promised */
     struct position position;
@@ -423,7 +423,7 @@ struct rset_info {
 
 struct rset_info rset_info(const struct rset *set);
 /* Parts of that, which every write needs. */
-uint64_t rset_held_tenure(const struct rset *set); /* 0 unless `holds_tenure` */
+uint64_t rset_own_tenure(const struct rset *set); /* 0 unless `has_tenure` */
 bool rset_is_established(const struct rset *set);
 bool rset_is_repairing(const struct rset *set);
 uint64_t rset_last_index(const struct rset *set);

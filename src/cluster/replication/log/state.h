@@ -53,7 +53,7 @@ struct set_leases {
     struct set_holder holders[RING_OWNERS_MAX];
 };
 
-struct set_feed {
+struct set_feeding {
     uint32_t distant;     /* see rset_note_distant() */
     uint32_t first;       /* in the order of neighbours that may feed */
     uint32_t stall_ticks; /* for which the feeder has brought nothing */
@@ -102,7 +102,7 @@ struct rset {
     uint32_t late;     /* those that did not answer the last overdue read */
     uint32_t avoided;  /* see rset_avoid() */
     bool is_avoided;   /* this owner itself */
-    enum rset_rank rank;
+    enum rset_priority priority;
     uint64_t past_commits[SET_BEHIND_TICKS]; /* by tick, the oldest first */
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;
@@ -134,7 +134,7 @@ struct rset {
     bool is_unproven;         /* see rset_is_unproven() */
 
     uint64_t jump_index; /* see set_copy_jump() */
-    struct set_feed feed;
+    struct set_feeding feeding;
     struct set_leases leases;
     struct set_history history;
 
@@ -373,12 +373,12 @@ void set_election_tick(struct rset *set);
  */
 uint32_t set_fork_able_owners(const struct rset *set);
 
-/* ---- feed.c: only needed while some owner is distant ---- */
+/* ---- feeder.c: only needed while some owner is distant ---- */
 
 /* Call the first after each election step, and the second after each commit. */
-void set_feed_choose(struct rset *set);
-void set_feed_allow(struct rset *set);
-void set_feed_tick(struct rset *set);
+void set_feeder_choose(struct rset *set);
+void set_feeder_allow(struct rset *set);
+void set_feeder_tick(struct rset *set);
 
 /* ---- stream.c: the sending side of replication and repair ---- */
 

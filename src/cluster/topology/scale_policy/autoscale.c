@@ -165,7 +165,7 @@ autoscale_hook_ended(struct autoscale *scaler, const char *error)
     const struct scale_task *task = &scaler->task;
     bool is_out = scaler->running_hook == SCALE_OUT;
 
-    scaler->running_hook = SCALE_HOLD;
+    scaler->running_hook = SCALE_STAY;
     /* Another leader may have finished the task meanwhile. */
     if (task->kind != (is_out ? SCALE_TASK_LAUNCH : SCALE_TASK_DRAIN)) return;
     if (is_out) {
@@ -676,7 +676,7 @@ decide(struct autoscale *scaler, const struct scale_view *view)
         set_state(scaler, "waiting for a majority of the members");
     } else if (view->is_changing) {
         set_state(scaler, "waiting for a membership change to finish");
-    } else if (policy->trend == SCALE_HOLD) {
+    } else if (policy->trend == SCALE_STAY) {
         set_state(scaler, "no change is needed");
     } else if (window_ms > 0 || cooldown_ms > 0) {
         bool is_window = window_ms > cooldown_ms;
@@ -706,8 +706,8 @@ autoscale_step(struct autoscale *scaler, const struct scale_view *view,
     scale_policy_observe(&scaler->policy, view);
     adopt_task(scaler, &shared);
     warn_of_growth(scaler, view, &before);
-    if (scaler->policy.trend == SCALE_HOLD) scaler->reported = 0;
-    if (scaler->running_hook != SCALE_HOLD) {
+    if (scaler->policy.trend == SCALE_STAY) scaler->reported = 0;
+    if (scaler->running_hook != SCALE_STAY) {
         set_state(scaler, "running scale-%s-command",
                   scaler->running_hook == SCALE_OUT ? "out" : "in");
     } else if (shared.kind == SCALE_TASK_LAUNCH) {

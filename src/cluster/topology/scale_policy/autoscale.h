@@ -38,7 +38,7 @@ struct autoscale {
     int64_t task_since_ms, trial_since_ms;
     const char *trial_obstacle;        /* at this node's last check, or NULL */
     int64_t undo_due_ms;               /* the next attempt after a refusal */
-    enum scale_direction running_hook; /* SCALE_HOLD: none on this node */
+    enum scale_direction running_hook; /* SCALE_STAY: none on this node */
     bool
         has_claimed; /* this run has claimed the scale-in hook and not run it */
     uint64_t reported;                 /* hash of the last repeatable event */

@@ -46,7 +46,7 @@ scale_policy_node(const struct scale_view *view, uint32_t number)
 static uint32_t
 rank_of(const struct scale_node *node)
 {
-    return member_rank(node->era, node->identity.number);
+    return member_seniority(node->era, node->identity.number);
 }
 
 /* Order by permanence: regular members before spares, then by age. */
@@ -244,7 +244,7 @@ find_trend(struct scale_policy *policy, const struct scale_config *config)
     if (policy->owners > max_u64(config->min_nodes, 1) &&
         is_low(policy, config))
         return SCALE_IN;
-    return SCALE_HOLD;
+    return SCALE_STAY;
 }
 
 void
@@ -256,7 +256,7 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
         ((double)elapsed_ms + (double)view->config.window_ms / SMOOTHING_SHARE);
     uint32_t owners = policy->owners, leader = policy->leader;
     bool was_stuck = policy->obstacle != NULL;
-    enum scale_direction trend = SCALE_HOLD;
+    enum scale_direction trend = SCALE_STAY;
     enum scale_signal signal;
 
     count_members(policy, view);

@@ -12,7 +12,7 @@ enum { SCALE_TEXT_BYTES = 160, SCALE_NAME_BYTES = 65, SCALE_HOST_BYTES = 256 };
 /* CPU and memory are percentages. OPS is requests per second. */
 enum scale_signal { SCALE_CPU, SCALE_OPS, SCALE_MEMORY, SCALE_SIGNALS };
 
-enum scale_direction { SCALE_HOLD, SCALE_OUT, SCALE_IN };
+enum scale_direction { SCALE_STAY, SCALE_OUT, SCALE_IN };
 
 enum scale_role {
     SCALE_OWNER,
@@ -105,7 +105,7 @@ struct scale_policy {
     bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */
     uint32_t leader;            /* the node that acts; 0: no majority */
-    uint32_t newest;            /* the highest member_rank() */
+    uint32_t newest;            /* the highest member_seniority() */
     bool is_healthy;            /* every owner is up and in sync */
     enum scale_direction trend; /* what the load asks for */
     char reason[SCALE_TEXT_BYTES];

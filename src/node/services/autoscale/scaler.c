@@ -300,7 +300,7 @@ scaler_poll_hook(struct worker *worker)
     struct scaler *scaler = state_of(worker_ring(worker));
     const char *result;
 
-    if (scaler == NULL || scaler->machine.running_hook == SCALE_HOLD) return;
+    if (scaler == NULL || scaler->machine.running_hook == SCALE_STAY) return;
     result = effects->hook_poll(effects->self);
     if (result == NULL) return;
     ring_enter(worker);

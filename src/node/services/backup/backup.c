@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "cluster/replication/host/access.h"
-#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 #include "cluster/replication/host/pause.h"
 #include "node/services/backup/ring_state.h"
 #include "node/services/service/api.h"
@@ -104,7 +104,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     /* The search is too slow for a pause. */
     control_put_int(call->reply, "has_undelivered",
                     sets != NULL && !state_of(node_of(call))->has_paused &&
-                        held_writes_are_undelivered(sets));
+                        peer_writes_are_undelivered(sets));
     control_put_int(call->reply, "in_ring", sets != NULL);
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
     control_put_int(call->reply, "has_rules", true);

@@ -22,7 +22,7 @@
 #include "node/services/blocked/blocked.h"
 
 #include "base/ascii.h"
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -911,7 +911,7 @@ start_in_ring(struct cmd_call *call)
 {
     struct blocked *blocked;
 
-    if (call->env->router != NULL) cmd_feed_monitors(call);
+    if (call->env->router != NULL) cmd_tell_monitors(call);
     call->client->attempt_ticks = 0;
     blocked = blocked_new(call, next_serial(worker_of_call(call)));
     if (blocked == NULL) return;

@@ -129,7 +129,7 @@ placement_host_follow(struct worker *worker)
     placement = take_placement(ring);
     ring_leave(worker);
     if (placement == NULL) return;
-    if (store_is_holding(worker_shared(worker)->store))
+    if (store_is_switching(worker_shared(worker)->store))
         sets_note_delay(ring_sets(ring), worker_env(worker)->now_ms);
     apply(ring, placement);
     state_of(ring)->worked_ms = state_of(ring)->next_ms =
@@ -540,7 +540,7 @@ work(struct worker *worker)
     ring_leave(worker);
     if (host->has_answer) ring_rouse_all(worker);
     /* Held commands wait as long as the ring can end the hold. */
-    if (store_is_holding(store) && orders.has_majority)
+    if (store_is_switching(store) && orders.has_majority)
         sets_note_delay(ring_sets(ring), now_ms);
     if (host->applied != NULL && host->applied->phase != PLACEMENT_STABLE &&
         !store_survey(store, &host->survey, SURVEY_ENTRIES))

@@ -121,7 +121,8 @@ describe(struct roster_node *node, const struct member_view *view)
     }
 }
 
-/* Return the data centre's lowest member_rank() above `last`, or UINT32_MAX. */
+/* Return the data centre's lowest member_seniority() above `last`, or
+ * UINT32_MAX. */
 static uint32_t
 next_oldest(const struct members *members, const struct member_view *self,
             uint32_t last)
@@ -130,12 +131,12 @@ next_oldest(const struct members *members, const struct member_view *self,
     struct member_view view;
 
     for (uint32_t i = 0; members_at(members, i, &view); i++) {
-        uint32_t rank = member_rank(view.era, view.number);
+        uint32_t seniority = member_seniority(view.era, view.number);
 
-        if (view.number != 0 && rank > last && rank < best &&
+        if (view.number != 0 && seniority > last && seniority < best &&
             view.health != MEMBER_REMOVED && !view.extras->is_spare &&
             strcmp(view.facts->dc, self->facts->dc) == 0)
-            best = rank;
+            best = seniority;
     }
     return best;
 }
@@ -145,14 +146,14 @@ static void
 mark_seniors(const struct members *members, const struct member_view *self,
              struct roster *roster)
 {
-    uint32_t rank = 0;
+    uint32_t seniority = 0;
 
     for (uint32_t left = ROSTER_SENIORS; left > 0; left--) {
-        rank = next_oldest(members, self, rank);
-        if (rank == UINT32_MAX) return;
+        seniority = next_oldest(members, self, seniority);
+        if (seniority == UINT32_MAX) return;
         for (uint32_t i = 0; i < roster->count; i++)
             roster->nodes[i].is_senior |=
-                roster->nodes[i].number == rank % RING_NUMBERS;
+                roster->nodes[i].number == seniority % RING_NUMBERS;
     }
 }
 

@@ -10,7 +10,8 @@
 
 struct ring;
 
-/* A member_rank() follows. The line is dropped when that number is freed. */
+/* A member_seniority() follows. The line is dropped when that number is freed.
+ */
 #define AGREED_PRIMARIES "primaries-"
 
 /*

@@ -124,7 +124,7 @@ encode_file(const struct settings *settings, struct buf *out)
 
 /* A total order, in which a lower rule protects more. */
 static uint32_t
-rank(struct policy_rule rule)
+strictness(struct policy_rule rule)
 {
     if (!rule.is_set) return UINT32_MAX;
     return rule.policy == POLICY_NOEVICTION || policy_is_volatile(rule.policy)
@@ -157,7 +157,7 @@ eviction_rules_merge(struct policy_rules **rules, struct bytes record)
         if (reader.is_bad) return;
         if (name.size > 0 && name.size <= PREFIX_BYTES_MAX &&
             rule.policy <= POLICY_VOLATILE_LRM &&
-            rank(rule) < rank(get(*rules, is_database, name)))
+            strictness(rule) < strictness(get(*rules, is_database, name)))
             put(rules, is_database, name, rule);
     }
 }

@@ -18,7 +18,7 @@
 
 enum { LINE_NAME_BYTES = 24 };
 
-/* The rank keeps the line from passing to the number's next holder. */
+/* The seniority keeps the line from passing to the number's next holder. */
 static struct bytes
 line_name(const struct ring *ring, uint32_t number, char name[LINE_NAME_BYTES])
 {
@@ -26,7 +26,7 @@ line_name(const struct ring *ring, uint32_t number, char name[LINE_NAME_BYTES])
 
     (void)members_by_number(ring_members(ring), number, &view);
     (void)snprintf(name, LINE_NAME_BYTES, AGREED_PRIMARIES "%u",
-                   member_rank(view.era, number));
+                   member_seniority(view.era, number));
     return bytes_str(name);
 }
 

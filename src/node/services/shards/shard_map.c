@@ -25,19 +25,20 @@ shard_map_add_usable(struct shard_roster *roster, uint32_t number,
 static uint32_t
 likely_master(const struct shard_roster *roster, const struct ring_list *list)
 {
-    uint32_t best = RING_NOBODY, best_rank = UINT32_MAX;
+    uint32_t best = RING_NOBODY, best_preference = UINT32_MAX;
 
     for (uint32_t i = 0; i < list->count; i++) {
         uint32_t number = list->owners[i];
         uint32_t health = roster->health[number];
-        uint32_t rank = health & PEER_RETURNING   ? 3
-                        : health & PEER_PROBATION ? 2
-                                                  : (health & PEER_AWAY) != 0;
+        uint32_t preference = health & PEER_RETURNING ? 3
+                              : health & PEER_PROBATION
+                                  ? 2
+                                  : (health & PEER_AWAY) != 0;
 
         if (roster->is_usable[number] && (health & PEER_REACHABLE) &&
-            rank < best_rank) {
+            preference < best_preference) {
             best = number;
-            best_rank = rank;
+            best_preference = preference;
         }
     }
     return best;

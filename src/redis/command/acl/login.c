@@ -282,7 +282,7 @@ login_with_certificate(struct cmd_env *env, struct client *client,
 static bool
 keeps_subscriptions(const struct client *client)
 {
-    struct chain *all, *link;
+    struct dlist *all, *link;
 
     if (client->subscriber == NULL || client->user == NULL) return true;
     all = &client->subscriber->topics.interests;

@@ -256,7 +256,7 @@ run_randomkey(struct cmd_call *call)
     struct buf *name = &call->env->scratch;
 
     name->used = 0;
-    if (store_random(call->store, call->client->db, call->all_held,
+    if (store_random(call->store, call->client->db, call->all_locked,
                      call->wall_ms, name)) {
         reply_bulk(call->reply, buf_bytes(name));
     } else {
@@ -305,7 +305,7 @@ run_keys(struct cmd_call *call)
         cursor =
             store_scan(call->store, call->client->db,
                        (struct store_span){.cursor = cursor}, KEYS_STEP,
-                       call->all_held, call->wall_ms, visit_for_keys, &visit);
+                       call->all_locked, call->wall_ms, visit_for_keys, &visit);
     } while (cursor != 0);
     reply_set_array(call->reply, place, visit.count);
 }
@@ -342,8 +342,8 @@ run_scan(struct cmd_call *call)
         store_scan(call->store, call->client->db,
                    (struct store_span){store_scan_position(call->store, cursor),
                                        call->scan_end, call->scan_skipped},
-                   (uint64_t)visit.options.count, call->all_held, call->wall_ms,
-                   visit_for_scan, &visit);
+                   (uint64_t)visit.options.count, call->all_locked,
+                   call->wall_ms, visit_for_scan, &visit);
     scan_finish_reply(call->reply, place,
                       store_scan_cursor(call->store, cursor, position),
                       visit.count);
@@ -367,12 +367,12 @@ flush(struct cmd_call *call, int32_t db)
         return;
     }
     definitions_flush_alone(call, db);
-    if (call->all_held || call->is_in_exec || host == NULL) {
-        if (call->all_held && call->arg_count == 2 &&
+    if (call->all_locked || call->is_in_exec || host == NULL) {
+        if (call->all_locked && call->arg_count == 2 &&
             cmd_arg_is(call, 1, "async")) {
             store_flush_async(call->store, db, call->wall_ms);
         } else {
-            store_flush(call->store, db, call->all_held, call->wall_ms);
+            store_flush(call->store, db, call->all_locked, call->wall_ms);
         }
         notify_flush(call);
         reply_ok(call->reply);

@@ -60,7 +60,7 @@ debug_object(struct cmd_call *call)
                     "ERR this command is not allowed in a transaction");
         return;
     }
-    if (!call->all_held) store_lock(call->store, key.slot);
+    if (!call->all_locked) store_lock(call->store, key.slot);
     object = store_get(call->store, &key, STORE_NO_TOUCH, call->wall_ms);
     if (object == NULL) {
         reply_error(call->reply, "ERR no such key");
@@ -78,7 +78,7 @@ debug_object(struct cmd_call *call)
                        (long long)idle_s, store_heat(call->store, &key));
         reply_status(call->reply, text);
     }
-    if (!call->all_held) store_unlock(call->store, key.slot);
+    if (!call->all_locked) store_unlock(call->store, key.slot);
 }
 
 static void

@@ -422,7 +422,7 @@ run_command(struct branch *branch, const struct branch_command *command)
         .reply = reply,
         .store = call->store,
         .wall_ms = branch->head.wall_ms,
-        .all_held = true,
+        .all_locked = true,
         .is_in_exec = true,
         .is_in_script = (branch->head.flags & BRANCH_SCRIPT) != 0,
         .nest = &branch->nest,

@@ -33,7 +33,7 @@ bool
 large_copy_needs_pieces(const struct cmd_call *call,
                         const struct store_key *source)
 {
-    return call->env->coordinator != NULL && !call->all_held &&
+    return call->env->coordinator != NULL && !call->all_locked &&
            preload_is_long_to_log(call->store, source) &&
            may_preload(call, source->slot);
 }

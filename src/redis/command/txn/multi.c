@@ -359,7 +359,7 @@ run_queue(struct cmd_call *call, const struct multi_state *multi, bool can_undo)
             .reply = call->reply,
             .store = call->store,
             .wall_ms = call->wall_ms,
-            .all_held = true,
+            .all_locked = true,
             .is_in_exec = true,
         };
 

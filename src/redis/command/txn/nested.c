@@ -97,7 +97,7 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     if (error != NULL) {
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {
-        if (call.env->router != NULL && !nest->is_dry) cmd_feed_monitors(&call);
+        if (call.env->router != NULL && !nest->is_dry) cmd_tell_monitors(&call);
         if (UNLIKELY(is_wait(call.spec))) {
             call.spec->run(&call);
         } else {
@@ -195,7 +195,7 @@ nest_run_script(struct cmd_call *call)
     uint32_t db = call->client->db;
     uint64_t began = call->env->ticks;
 
-    cmd_feed_script(call);
+    cmd_tell_script(call);
     call->nest->refused_when_full = CMD_DENYOOM;
     call->spec->run(call);
     call->client->db = db;

@@ -67,7 +67,7 @@ run_on_copy(struct cmd_call call, const struct store_key *key,
     limits.maxmemory = lower_limit(limits.maxmemory);
     limits.bulk_bytes = lower_limit(limits.bulk_bytes);
     call.nest = &nest;
-    call.all_held = true;
+    call.all_locked = true;
     cmd_run_located(&call);
     notify_sift(call.env, outbox, NULL);
     if (call.reply->errors > 0 || call.reply->is_broken ||

@@ -49,7 +49,7 @@ whole_exec_run_saved(struct whole_exec *exec, struct cmd_call *inner)
 
     if (!effects->has_refused && (inner->spec->flags & CMD_WRITE))
         effects->has_refused = !save_keys(&exec->point.keys, inner);
-    if (!effects->has_refused) cmd_run_held(inner);
+    if (!effects->has_refused) cmd_run_locked(inner);
 }
 
 bool

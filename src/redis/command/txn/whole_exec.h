@@ -45,7 +45,7 @@ whole_exec_run(struct whole_exec *exec, struct cmd_call *inner)
     if (UNLIKELY(exec->can_undo)) {
         whole_exec_run_saved(exec, inner);
     } else {
-        cmd_run_held(inner);
+        cmd_run_locked(inner);
     }
 }
 

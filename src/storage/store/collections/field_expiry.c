@@ -115,7 +115,7 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
     if (!object_is_indirect(object)) return EXPIRE_NEVER;
     hash = object_indirect(object).collection;
     if (!field_expiry_is_used(hash)) return EXPIRE_NEVER;
-    if (lookup_is_held(store, slot, object)) return now;
+    if (lookup_is_switching(store, slot, object)) return now;
     free_ms = purge_ms(store, slot, hash, now);
     if (announced.follows) {
         through = (uint32_t)min_u64(

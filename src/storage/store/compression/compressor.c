@@ -257,7 +257,7 @@ store_compress_postponed(struct store *store)
     bool has_busy_slot = false;
 
     if (LIKELY(postponed_bytes(store) == 0)) return false;
-    ASSERT(lock_order.sets == SETS_HOLD_NONE);
+    ASSERT(lock_order.sets == SETS_MODE_NONE);
     count = postponed_take(store, values, STEP_POSTPONED, STEP_BYTES);
     for (uint32_t i = 0; i < count; i++) {
         if (store_try_lock_lazily(store, values[i].slot)) {

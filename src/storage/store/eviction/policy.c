@@ -169,7 +169,7 @@ policy_combined(const struct store *store, enum store_policy fallback)
                     ~(1u << POLICY_NOEVICTION);
 
     /* import-mode sets the default to noeviction, and suspends the rules */
-    if (bits == 0 || store->held_through_ms == INT64_MAX) return fallback;
+    if (bits == 0 || store->kept_through_ms == INT64_MAX) return fallback;
     if ((bits & (bits - 1)) != 0) return POLICY_ALLKEYS_LRU;
     return (enum store_policy)__builtin_ctz(bits);
 }

@@ -4,7 +4,7 @@
  * disk until its last reader is done with it, and no longer. A log may have
  * more segments than the process may have descriptors: some are closed in time.
  *
- * Each chain has its own lock, so opening a file delays only the readers of a
+ * Each bucket has its own lock, so opening a file delays only the readers of a
  * few segments. No thread holds two of these locks.
  */
 #include "system/os/disk/log_reads.h"
@@ -18,7 +18,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { CHAINS = 8192 };
+enum { BUCKETS = 8192 };
 
 struct log_file {
     struct log_file *next;
@@ -28,7 +28,7 @@ struct log_file {
     bool is_gone; /* from the table: the last user closes it */
 };
 
-struct file_chain {
+struct file_bucket {
     struct lock lock;
     struct log_file *first;
 };
@@ -36,9 +36,9 @@ struct file_chain {
 struct log_reads {
     int dir_fd;
     struct log_file other;        /* of no segment */
-    _Atomic uint32_t count, most; /* of files in the chains */
-    _Atomic uint32_t hand;        /* the next chain to close one of */
-    struct file_chain chains[CHAINS];
+    _Atomic uint32_t count, most; /* of files in the buckets */
+    _Atomic uint32_t hand;        /* the next bucket to close one of */
+    struct file_bucket buckets[BUCKETS];
 };
 
 struct log_reads *
@@ -69,16 +69,16 @@ close_file(struct log_file *file)
 static bool
 close_one(struct log_reads *reads)
 {
-    for (uint32_t i = 0; i < CHAINS && reads->count > 0; i++) {
-        struct file_chain *chain = &reads->chains[reads->hand++ % CHAINS];
-        struct log_file **at = &chain->first, *file;
+    for (uint32_t i = 0; i < BUCKETS && reads->count > 0; i++) {
+        struct file_bucket *bucket = &reads->buckets[reads->hand++ % BUCKETS];
+        struct log_file **at = &bucket->first, *file;
 
-        lock_take(&chain->lock);
+        lock_take(&bucket->lock);
         while (*at != NULL && (*at)->users > 0)
             at = &(*at)->next;
         file = *at;
         if (file != NULL) *at = file->next;
-        lock_drop(&chain->lock);
+        lock_drop(&bucket->lock);
         if (file == NULL) continue;
         reads->count--;
         close_file(file);
@@ -110,9 +110,10 @@ log_reads_free(struct log_reads *reads)
     mem_free(reads);
 }
 
-/* The chain's lock is held, so that log_reads_forget() cannot miss the file. */
+/* The bucket's lock is held, so that log_reads_forget() cannot miss the file.
+ */
 static struct log_file *
-open_file(struct log_reads *reads, struct file_chain *chain, uint64_t id)
+open_file(struct log_reads *reads, struct file_bucket *bucket, uint64_t id)
 {
     char name[LOG_DISK_NAME_ROOM];
     struct log_file *file;
@@ -122,8 +123,8 @@ open_file(struct log_reads *reads, struct file_chain *chain, uint64_t id)
     fd = openat(reads->dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return NULL;
     file = mem_must(sizeof(*file));
-    *file = (struct log_file){.next = chain->first, .id = id, .fd = fd};
-    chain->first = file;
+    *file = (struct log_file){.next = bucket->first, .id = id, .fd = fd};
+    bucket->first = file;
     reads->count++;
     return file;
 }
@@ -132,17 +133,17 @@ open_file(struct log_reads *reads, struct file_chain *chain, uint64_t id)
 static struct log_file *
 use_file(struct log_reads *reads, uint64_t id, int *error)
 {
-    struct file_chain *chain = &reads->chains[id % CHAINS];
+    struct file_bucket *bucket = &reads->buckets[id % BUCKETS];
     struct log_file *file;
 
-    lock_take(&chain->lock);
-    file = chain->first;
+    lock_take(&bucket->lock);
+    file = bucket->first;
     while (file != NULL && file->id != id)
         file = file->next;
-    if (file == NULL) file = open_file(reads, chain, id);
+    if (file == NULL) file = open_file(reads, bucket, id);
     if (file != NULL) file->users++;
     *error = errno;
-    lock_drop(&chain->lock);
+    lock_drop(&bucket->lock);
     return file;
 }
 
@@ -171,7 +172,7 @@ log_reads_give(struct log_reads *reads, struct log_file *file)
     bool is_last;
 
     if (file == NULL || file == &reads->other) return;
-    lock = &reads->chains[file->id % CHAINS].lock;
+    lock = &reads->buckets[file->id % BUCKETS].lock;
     lock_take(lock);
     file->users--;
     is_last = file->is_gone && file->users == 0;
@@ -224,10 +225,10 @@ log_reads_cached(struct log_reads *reads, uint64_t place, char *out,
 void
 log_reads_forget(struct log_reads *reads, uint64_t id)
 {
-    struct file_chain *chain = &reads->chains[id % CHAINS];
-    struct log_file **at = &chain->first, *file;
+    struct file_bucket *bucket = &reads->buckets[id % BUCKETS];
+    struct log_file **at = &bucket->first, *file;
 
-    lock_take(&chain->lock);
+    lock_take(&bucket->lock);
     while (*at != NULL && (*at)->id != id)
         at = &(*at)->next;
     file = *at;
@@ -237,6 +238,6 @@ log_reads_forget(struct log_reads *reads, uint64_t id)
         file->is_gone = true;
         if (file->users > 0) file = NULL; /* theirs */
     }
-    lock_drop(&chain->lock);
+    lock_drop(&bucket->lock);
     close_file(file);
 }

@@ -307,7 +307,7 @@ is_over(const struct loop *loop, const struct conn *conn)
 {
     const struct session *session = conn->session;
 
-    if (session->hold != HOLD_NONE) return false;
+    if (session->delay != DELAY_NONE) return false;
     if (loop->is_stopping) return !session_is_awaiting(session);
     return session->is_closing || (conn->is_ended && session_is_done(session));
 }
@@ -328,7 +328,7 @@ linger(const struct loop *loop, const struct conn *conn)
 static bool
 waits_briefly(const struct session *session)
 {
-    return session->fetches > 0 || session->hold == HOLD_ARRIVAL;
+    return session->fetches > 0 || session->delay == DELAY_ARRIVAL;
 }
 
 bool
@@ -542,7 +542,7 @@ conn_continue(struct loop *loop, struct conn *conn)
     if (!(conn->session->client.flags & CLIENT_KILLED) && !loop->is_stopping) {
         conn_input(loop, conn, NULL, 0);
     }
-    if (UNLIKELY(conn->session->holding.retries_send)) conn->is_full = false;
+    if (UNLIKELY(conn->session->footprint.retries_send)) conn->is_full = false;
     if (conn_flush(loop, conn)) (void)conn_settle(loop, conn);
 }
 

@@ -40,14 +40,14 @@ struct handshake {
     struct source source; /* first; fd -1: finished */
     struct arrival arrival;
     struct tls *tls;   /* NULL until the first byte */
-    struct chain link; /* in one of its queue's lists */
+    struct dlist link; /* in one of its queue's lists */
     int64_t waited_ms; /* for the peer, before since_ms */
     int64_t since_ms;
     struct handshake *next_dead;
 };
 
 static struct handshake *
-handshake_at(struct chain *link)
+handshake_at(struct dlist *link)
 {
     return CONTAINER_OF(link, struct handshake, link);
 }
@@ -62,8 +62,8 @@ void
 handshake_init(struct loop *loop)
 {
     for (size_t i = 0; i < ARRAY_LEN(loop->handshakes); i++) {
-        chain_init(&loop->handshakes[i].waiting);
-        chain_init(&loop->handshakes[i].ready);
+        dlist_init(&loop->handshakes[i].waiting);
+        dlist_init(&loop->handshakes[i].ready);
     }
 }
 
@@ -87,7 +87,7 @@ retire(struct loop *loop, struct handshake *handshake)
 {
     bool is_bus = handshake->arrival.listener->is_bus;
 
-    chain_remove(&handshake->link);
+    dlist_remove(&handshake->link);
     atomic_fetch_sub(&loop->all->handshake_counts[is_bus], 1);
     handshake->source.fd = -1;
     handshake->next_dead = loop->dead_handshakes;
@@ -128,8 +128,8 @@ wait_for(struct loop *loop, struct handshake *handshake, int how,
     struct epoll_event event = {.events = events | EPOLLONESHOT,
                                 .data.ptr = handshake};
 
-    chain_remove(&handshake->link);
-    chain_append(&queue_of(loop, handshake)->waiting, &handshake->link);
+    dlist_remove(&handshake->link);
+    dlist_append(&queue_of(loop, handshake)->waiting, &handshake->link);
     handshake->since_ms = loop->now_ms;
     if (epoll_ctl(loop->own.epoll_fd, how, handshake->source.fd, &event) < 0)
         drop(loop, handshake, strerror(errno));
@@ -142,20 +142,20 @@ handshake_begin(struct loop *loop, const struct arrival *arrival)
 
     handshake->source = (struct source){SOURCE_HANDSHAKE, arrival->fd};
     handshake->arrival = *arrival;
-    chain_init(&handshake->link);
+    dlist_init(&handshake->link);
     wait_for(loop, handshake, EPOLL_CTL_ADD, EPOLLIN);
 }
 
 void
 handshake_event(struct loop *loop, struct handshake *handshake)
 {
-    struct chain *ready = &queue_of(loop, handshake)->ready;
+    struct dlist *ready = &queue_of(loop, handshake)->ready;
 
     if (handshake->source.fd < 0) return;
     handshake->waited_ms += loop->now_ms - handshake->since_ms;
     handshake->since_ms = loop->now_ms; /* a turn may serve an event twice */
-    chain_remove(&handshake->link);
-    chain_insert_after(handshake->tls != NULL ? ready : ready->prev,
+    dlist_remove(&handshake->link);
+    dlist_insert_after(handshake->tls != NULL ? ready : ready->prev,
                        &handshake->link);
 }
 
@@ -223,10 +223,10 @@ handshake_run(struct loop *loop)
     uint64_t share_us = min_u64(max_u64(spent_us, TURN_LEAST_US), TURN_MOST_US);
 
     for (size_t i = 0; i < ARRAY_LEN(loop->handshakes); i++) {
-        struct chain *ready = &loop->handshakes[i].ready;
+        struct dlist *ready = &loop->handshakes[i].ready;
         uint64_t until_us = clock_mono_us() + share_us;
 
-        while (!chain_is_empty(ready)) {
+        while (!dlist_is_empty(ready)) {
             step(loop, handshake_at(ready->next));
             if (clock_mono_us() >= until_us) break;
         }
@@ -237,9 +237,9 @@ static void
 drop_late(struct loop *loop, bool is_bus)
 {
     bool is_full = handshake_is_full(loop->all, is_bus);
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    CHAIN_FOR_SAFE(link, next, &loop->handshakes[is_bus].waiting) {
+    DLIST_FOR_SAFE(link, next, &loop->handshakes[is_bus].waiting) {
         struct handshake *handshake = handshake_at(link);
         int64_t ms = handshake->waited_ms + loop->now_ms - handshake->since_ms;
 
@@ -254,9 +254,9 @@ drop_late(struct loop *loop, bool is_bus)
 }
 
 static void
-drop_all(struct loop *loop, struct chain *list)
+drop_all(struct loop *loop, struct dlist *list)
 {
-    while (!chain_is_empty(list))
+    while (!dlist_is_empty(list))
         drop(loop, handshake_at(list->next), NULL);
 }
 

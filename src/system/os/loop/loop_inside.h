@@ -13,7 +13,7 @@
 #ifndef SYSTEM_OS_LOOP_LOOP_INSIDE_H
 #define SYSTEM_OS_LOOP_LOOP_INSIDE_H
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/lock.h"
 #include "base/timing.h"
 #include "system/os/loop/bulk_budget.h"
@@ -132,8 +132,8 @@ struct runner;
 struct watchdog;
 
 struct handshake_queue {
-    struct chain waiting;   /* for their peers */
-    struct chain ready;     /* for this worker; begun ones come first */
+    struct dlist waiting;   /* for their peers */
+    struct dlist ready;     /* for this worker; begun ones come first */
     int64_t quiet_until_ms; /* no failure is logged before */
 };
 
@@ -163,10 +163,10 @@ struct loop {
     struct handshake *dead_handshakes;
     _Atomic uint32_t tls_links, plain_links;
     bool has_failed_peers;
-    bool is_held; /* what links have to send waits for the next turn, which is
-                   * for clients, too */
-    bool has_talked; /* the last turn has used a link */
-    bool is_over;    /* no peer any more */
+    bool is_gathering; /* what links have to send waits for the next turn, which
+                        * is for clients, too */
+    bool has_talked;   /* the last turn has used a link */
+    bool is_over;      /* no peer any more */
     uint64_t last_ticket;
     int64_t resolver_complained_ms;
     char *peer_input;          /* LOOP_PEER_BYTES; NULL until it is needed */
@@ -274,8 +274,8 @@ void handshake_event(struct loop *loop, struct handshake *handshake);
 static inline bool
 handshake_has_ready(const struct loop *loop)
 {
-    return !chain_is_empty(&loop->handshakes[0].ready) ||
-           !chain_is_empty(&loop->handshakes[1].ready);
+    return !dlist_is_empty(&loop->handshakes[0].ready) ||
+           !dlist_is_empty(&loop->handshakes[1].ready);
 }
 
 /* Advance some of the ready ones, at the end of a turn. */

@@ -484,7 +484,7 @@ static void
 maybe_yield(struct loop *loop)
 {
     /* A single worker without peers gains nothing. */
-    if (loop->is_busy && !loop->is_held &&
+    if (loop->is_busy && !loop->is_gathering &&
         (loop->all->worker_count > 1 || loop->peers != NULL))
         turn_yield(&loop->yield);
 }
@@ -509,14 +509,14 @@ begin_turn(struct loop *loop)
 }
 
 static void
-send_output(struct loop *loop, bool may_hold, bool has_left_events)
+send_output(struct loop *loop, bool may_defer, bool has_left_events)
 {
     worker_turn_end(loop->worker);
-    loop->is_held = may_hold && (has_left_events || is_many(loop->woken));
+    loop->is_gathering = may_defer && (has_left_events || is_many(loop->woken));
     /* Sessions first: what they have to tell other nodes goes along. */
     if (loop->woken != NULL) run_woken(loop);
     loop->has_talked = loop->woken_peers != NULL;
-    if (loop->has_talked && (!loop->is_held || was_long(loop)))
+    if (loop->has_talked && (!loop->is_gathering || was_long(loop)))
         peer_flush_woken(loop);
 }
 
@@ -537,7 +537,7 @@ turn_serve(struct loop *loop, struct epoll_event *events, int count)
     bool is_shared = loop->inbox.waits_in != &loop->own;
     bool may_gather =
         loop->peers != NULL && !worker_mostly_forwards(loop->worker);
-    bool may_hold = may_gather && !loop->is_held;
+    bool may_defer = may_gather && !loop->is_gathering;
     int served = 0;
 
     for (int i = 0; i < count; i++)
@@ -546,7 +546,7 @@ turn_serve(struct loop *loop, struct epoll_event *events, int count)
     bulk_budget_begin_turn(&loop->bulk);
     if (loop->has_failed_peers) peer_close_failed(loop);
     empty_inbox(loop);
-    if (may_hold) served = serve_peers(loop, events, count);
+    if (may_defer) served = serve_peers(loop, events, count);
     if (served == 0 && count > 1 && may_gather && !is_shared) {
         serve_with_late(loop, events, count);
     } else if (served == 0) {
@@ -560,7 +560,7 @@ turn_serve(struct loop *loop, struct epoll_event *events, int count)
             send_output(loop, false, false);
         tick(loop);
     }
-    send_output(loop, may_hold, served > 0 && served < count);
+    send_output(loop, may_defer, served > 0 && served < count);
     if (UNLIKELY(handshake_has_ready(loop))) handshake_run(loop);
     if (UNLIKELY(atomic_load_explicit(&loop->all->is_stopping,
                                       memory_order_relaxed)) &&

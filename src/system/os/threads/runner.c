@@ -197,7 +197,7 @@ run_shared(struct runner *runner, struct loop *loop)
     }
     peer_move_all(loop, &runner->set);
     /* A held worker owes its clients this turn, even if news has caused it. */
-    if (has_more || !has_links || loop->is_held)
+    if (has_more || !has_links || loop->is_gathering)
         more = epoll_wait(loop->own.epoll_fd, events + count,
                           LOOP_EVENTS_MAX - count, 0);
     if (more > 0) count += more;

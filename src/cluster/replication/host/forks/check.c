@@ -11,7 +11,7 @@ forks_check_write(const struct sets *sets, const struct local_set *local,
     ASSERT_RULE(2, !delivery_is_clean(
                        local != NULL ? &sloppy->keys : &sloppy->hints, slot));
     if (local == NULL) return;
-    ASSERT_RULE(1, rset_held_tenure(local->log) != 0 ||
+    ASSERT_RULE(1, rset_own_tenure(local->log) != 0 ||
                        rset_outage(local->log).is_detached);
 }
 

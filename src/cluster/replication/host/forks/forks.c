@@ -4,10 +4,10 @@
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/forks/check.h"
-#include "cluster/replication/host/forks/held_writes.h"
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/forks/locked_cells.h"
 #include "cluster/replication/host/forks/own_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 #include "cluster/replication/host/forks/urgent.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/local_set.h"
@@ -35,11 +35,11 @@ forks_begin(struct local_set *local)
 
     durable_begin(local->sets);
     local->has_changed = local->has_provisional = true;
-    if (info.holds_tenure) {
+    if (info.has_tenure) {
         rset_withhold(local->log, true, info.tenure);
     } else {
         rset_fork(local->log);
-        local->sets->held_writes.is_recovered = false;
+        local->sets->peer_writes.is_recovered = false;
     }
     guard_note_due(local->sets);
 }
@@ -326,7 +326,7 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
 {
     struct sets *sets = local->sets;
     struct buf *entry =
-        rset_info(local->log).holds_tenure ? &sets->changes : NULL;
+        rset_info(local->log).has_tenure ? &sets->changes : NULL;
     struct wire_reader reader = wire_reader(message->cells);
     bool is_joined = true;
     struct cell cell;
@@ -427,8 +427,8 @@ take_batch(struct local_set *local, uint16_t node,
     struct sets *sets = local->sets;
     struct rset_info info = rset_info(local->log);
     struct rset_outage outage = rset_outage(local->log);
-    bool is_primary = info.holds_tenure && info.tenure == message->term;
-    bool is_acting = !info.holds_tenure && local->acting_term != 0 &&
+    bool is_primary = info.has_tenure && info.tenure == message->term;
+    bool is_acting = !info.has_tenure && local->acting_term != 0 &&
                      local->acting_term == message->term &&
                      outage.acting == local->self;
     struct buf locked = {0};
@@ -492,10 +492,10 @@ has_held_keys(const struct store *store, struct bytes cells)
     struct wire_reader reader = wire_reader(cells);
     struct cell cell;
 
-    while (store_is_holding(store) && !wire_is_done(&reader) &&
+    while (store_is_switching(store) && !wire_is_done(&reader) &&
            cell_read(&reader, store, &cell)) {
         if (cell.record.kind != RECORD_FLOOR &&
-            store_key_is_held(store, &cell.key))
+            store_key_is_leaving(store, &cell.key))
             return true;
     }
     return false;
@@ -515,7 +515,7 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
         urgent_ask(sets, node, &message);
     } else if (message.kind == CELLS_HURRIED) {
         own_writes_answer(sets, node, &message);
-        held_writes_answer(sets, node, &message);
+        peer_writes_answer(sets, node, &message);
     } else if (has_held_keys(sets->config.store, message.cells)) {
         if (message.kind < CELLS_TAKEN)
             send_answer(sets, node, message.id, CELLS_REFUSED);

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/directory.h"
-#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 #include "cluster/replication/host/forks/urgent.h"
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
@@ -140,7 +140,7 @@ own_writes_locate(struct sets *sets, uint32_t slot)
     uint32_t place = OWN_WRITES_ANYWHERE;
 
     if (sets->present.table == NULL) return place;
-    if (held_writes_are_awaited(sets, slot)) place = OWN_WRITES_PENDING;
+    if (peer_writes_are_awaited(sets, slot)) place = OWN_WRITES_PENDING;
     for (struct write_holder *holder = sets->own_writes.holders; holder != NULL;
          holder = holder->next) {
         bool is_near = is_reachable(sets, holder->node);

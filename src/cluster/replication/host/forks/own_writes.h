@@ -32,7 +32,7 @@ void own_writes_deinit(struct sets *sets);
 
 /* Call it before the write's client gets its reply. */
 void own_writes_mark(struct sets *sets, uint16_t holder, uint32_t slot);
-/* It also waits for the writes of held_writes.h. */
+/* It also waits for the writes of peer_writes.h. */
 uint32_t own_writes_locate(struct sets *sets, uint32_t slot);
 /* Ask for the first few marked slots, although no command waits for them. */
 void own_writes_ask_ahead(struct sets *sets);

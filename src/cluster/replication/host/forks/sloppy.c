@@ -21,25 +21,26 @@ sloppy_is_returning(const struct sets *sets)
 
 /* The set may have changed since the last turn. */
 bool
-sloppy_site_find(struct sets *sets, uint64_t set, struct sloppy_site *site)
+sloppy_location_find(struct sets *sets, uint64_t set,
+                     struct sloppy_location *location)
 {
     const struct set_view *view = generation_view(&sets->present, set);
     struct local_set *local = view != NULL ? view->local : NULL;
     struct rset_outage outage;
 
     if (local == NULL && view != NULL && view->interim.term != 0) {
-        *site =
-            (struct sloppy_site){.sets = sets,
-                                 .set = set,
-                                 .has_old_keys = view->interim.has_old_keys};
+        *location = (struct sloppy_location){.sets = sets,
+                                             .set = set,
+                                             .has_old_keys =
+                                                 view->interim.has_old_keys};
         return true;
     }
     if (local == NULL || local->acting_term == 0) return false;
     outage = rset_outage(local->log);
-    *site = (struct sloppy_site){
+    *location = (struct sloppy_location){
         .sets = sets, .set = set, .local = local->is_blind ? NULL : local};
     if (outage.acting != local->self) return false;
-    return rset_info(local->log).holds_tenure
+    return rset_info(local->log).has_tenure
                ? outage.may_append && !local->is_blind
                : outage.has_keys != local->is_blind;
 }
@@ -53,26 +54,26 @@ sloppy_is_full(struct sets *sets, uint16_t node)
 }
 
 static struct store *
-store_of(const struct sloppy_site *site)
+store_of(const struct sloppy_location *location)
 {
-    return site->local != NULL ? site->sets->config.store
-                               : site->sets->sloppy.hint_store.store;
+    return location->local != NULL ? location->sets->config.store
+                                   : location->sets->sloppy.hint_store.store;
 }
 
 struct store *
-sloppy_begin_write(const struct sloppy_site *site, size_t bytes)
+sloppy_begin_write(const struct sloppy_location *location, size_t bytes)
 {
-    struct sloppy *sloppy = &site->sets->sloppy;
+    struct sloppy *sloppy = &location->sets->sloppy;
 
-    if (site->local != NULL) {
-        forks_begin(site->local);
-        site->sets->status.has_undelivered = true;
-    } else if (forks_make_room(site->sets, bytes)) {
+    if (location->local != NULL) {
+        forks_begin(location->local);
+        location->sets->status.has_undelivered = true;
+    } else if (forks_make_room(location->sets, bytes)) {
         sloppy->hints.store = sloppy->hint_store.store;
     } else {
         return NULL;
     }
-    return store_of(site);
+    return store_of(location);
 }
 
 bool
@@ -86,7 +87,7 @@ sloppy_allow_eviction(struct sets *sets)
         struct rset_outage outage = rset_outage(local->log);
 
         if (local->acting_term == 0 || local->is_blind || outage.is_detached ||
-            outage.acting != local->self || rset_info(local->log).holds_tenure)
+            outage.acting != local->self || rset_info(local->log).has_tenure)
             continue;
         forks_begin(local);
         sets->status.has_undelivered = has_forked = true;
@@ -95,9 +96,10 @@ sloppy_allow_eviction(struct sets *sets)
 }
 
 bool
-sloppy_has_hint(const struct sloppy_site *site, uint32_t slot, uint64_t hash)
+sloppy_has_hint(const struct sloppy_location *location, uint32_t slot,
+                uint64_t hash)
 {
-    struct store *hints = site->sets->sloppy.hint_store.store;
+    struct store *hints = location->sets->sloppy.hint_store.store;
     struct record record;
     bool is_found;
 
@@ -111,10 +113,10 @@ sloppy_has_hint(const struct sloppy_site *site, uint32_t slot, uint64_t hash)
 /* Its ordered writes stay here, since only provisional cells are delivered. But
  * hints also deliver numbered ones, which may not have committed. */
 bool
-sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
+sloppy_copy_old_key(const struct sloppy_location *location, uint32_t slot,
                     uint64_t hash)
 {
-    struct sets *sets = site->sets;
+    struct sets *sets = location->sets;
     struct store *keys = sets->config.store;
     struct cells_message message = {0};
     struct buf cells = {0};
@@ -152,14 +154,14 @@ pass_clock(struct store *from, struct store *to, uint32_t slot)
 }
 
 void
-sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot)
+sloppy_prepare_slot(const struct sloppy_location *location, uint32_t slot)
 {
-    struct store *keys = site->sets->config.store;
+    struct store *keys = location->sets->config.store;
 
     store_lock(keys, slot);
-    store_learn(keys, slot, site->sets->sloppy.since);
+    store_learn(keys, slot, location->sets->sloppy.since);
     store_unlock(keys, slot);
-    if (site->local == NULL) pass_clock(keys, store_of(site), slot);
+    if (location->local == NULL) pass_clock(keys, store_of(location), slot);
 }
 
 /* A stand-in can keep a change set only if it is unfenced. */
@@ -176,30 +178,30 @@ needs_base(const struct record *record)
 /* A numbered write's cells must all be taken now. Later, its keys may have
  * further writes that never commit. */
 static bool
-add_cells(const struct sloppy_site *site, const struct change_item *item,
-          struct buf *cells)
+add_cells(const struct sloppy_location *location,
+          const struct change_item *item, struct buf *cells)
 {
-    struct sets *sets = site->sets;
-    struct store *store = store_of(site);
+    struct sets *sets = location->sets;
+    struct store *store = store_of(location);
     uint32_t slot = item->key.slot;
     bool is_whole, is_added = true;
 
-    if (site->local == NULL) {
+    if (location->local == NULL) {
         delivery_note(&sets->sloppy.hints, slot, 0);
         pass_clock(store, sets->config.store, slot);
-    } else if (!site->is_ordered) {
+    } else if (!location->is_ordered) {
         forks_note(sets, slot, 0);
     }
-    if (!site->is_ordered)
-        CHECK_RULES(forks_check_write(sets, site->local, slot));
+    if (!location->is_ordered)
+        CHECK_RULES(forks_check_write(sets, location->local, slot));
     if (item->kind != ITEM_RECORD) return false;
-    is_whole = site->is_ordered && needs_base(&item->record);
+    is_whole = location->is_ordered && needs_base(&item->record);
     if ((item->record.kind == RECORD_CHANGES && !is_whole) ||
         item->record.kind == RECORD_FLOOR) {
         cell_write(cells, item->record.stamp, &item->record);
     } else {
         store_lock(store, slot);
-        is_added = (site->is_ordered ? cell_export_numbered : cell_export)(
+        is_added = (location->is_ordered ? cell_export_numbered : cell_export)(
             store, slot, item->key.hash,
             is_whole ? STAMP_NEVER : sets->sloppy.since, cells);
         store_unlock(store, slot);
@@ -208,15 +210,15 @@ add_cells(const struct sloppy_site *site, const struct change_item *item,
 }
 
 struct shipment *
-sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
-            struct bytes changes)
+sloppy_ship(const struct sloppy_location *location,
+            const struct copy_plan *plan, struct bytes changes)
 {
-    struct sets *sets = site->sets;
+    struct sets *sets = location->sets;
     struct sloppy *sloppy = &sets->sloppy;
     struct cells_message message = {.kind = CELLS_COPY,
                                     .copies = plan->copies,
                                     .id = ++sloppy->last_id,
-                                    .set = site->set,
+                                    .set = location->set,
                                     .since = sloppy->since};
     struct wire_reader reader = wire_reader(changes);
     struct shipment *shipment = NULL;
@@ -224,27 +226,29 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     struct buf cells = {0};
     bool is_complete = true;
 
-    if (site->local != NULL) {
-        struct rset_info info = rset_info(site->local->log);
+    if (location->local != NULL) {
+        struct rset_info info = rset_info(location->local->log);
 
         message.term =
-            info.holds_tenure ? info.tenure : site->local->acting_term;
+            info.has_tenure ? info.tenure : location->local->acting_term;
     }
-    if (!site->is_ordered)
-        delivery_require(site->local != NULL ? &sloppy->keys : &sloppy->hints,
+    if (!location->is_ordered)
+        delivery_require(location->local != NULL ? &sloppy->keys
+                                                 : &sloppy->hints,
                          plan->copies);
     (void)wire_u8(&reader); /* the entry's flags */
     while (!wire_is_done(&reader) &&
-           changes_read(&reader, store_of(site), &item))
-        is_complete &= add_cells(site, &item, &cells);
+           changes_read(&reader, store_of(location), &item))
+        is_complete &= add_cells(location, &item, &cells);
     message.cells = buf_bytes(&cells);
-    if (site->local == NULL) hint_log_append(sets, &message);
+    if (location->local == NULL) hint_log_append(sets, &message);
     if (is_complete) {
-        shipment = shipment_new(&sloppy->shipments, plan, &message, &cells,
-                                site->is_ordered ? NULL : store_of(site));
+        shipment =
+            shipment_new(&sloppy->shipments, plan, &message, &cells,
+                         location->is_ordered ? NULL : store_of(location));
         shipment->log_position = forks_log_position(sets);
         sets->status.provisional_writes++;
-        sets->status.standin_writes += site->local == NULL;
+        sets->status.standin_writes += location->local == NULL;
     }
     buf_deinit(&cells);
     guard_note_due(sets);

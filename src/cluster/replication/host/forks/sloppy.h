@@ -9,7 +9,7 @@
 #include "cluster/replication/host/state.h"
 
 /* Where a provisional write runs on this node. */
-struct sloppy_site {
+struct sloppy_location {
     struct sets *sets;
     uint64_t set;
     struct local_set *local; /* NULL: among the hints, without the keys */
@@ -22,8 +22,8 @@ struct sloppy_site {
 };
 
 /* Return false if this node does not act for the set. */
-bool sloppy_site_find(struct sets *sets, uint64_t set,
-                      struct sloppy_site *site);
+bool sloppy_location_find(struct sets *sets, uint64_t set,
+                          struct sloppy_location *location);
 /* Return true if this node is alone, or its links may still be opening after
  * that. The sets that it cannot reach yet probably have their quorums. */
 bool sloppy_is_returning(const struct sets *sets);
@@ -31,23 +31,24 @@ bool sloppy_is_returning(const struct sets *sets);
 bool sloppy_is_full(struct sets *sets, uint16_t node);
 
 /* Return the store in which a write of `bytes` runs, or NULL if it is full. */
-struct store *sloppy_begin_write(const struct sloppy_site *site, size_t bytes);
+struct store *sloppy_begin_write(const struct sloppy_location *location,
+                                 size_t bytes);
 /* Fork every set that this node acts for, so that it can evict from all of
  * them. Return false if that changes nothing. */
 bool sloppy_allow_eviction(struct sets *sets);
 /* With has_old_keys: merge the old key into the hints. Return false if it does
  * not fit, or its value is not here. */
-bool sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
+bool sloppy_copy_old_key(const struct sloppy_location *location, uint32_t slot,
                          uint64_t hash);
 /* Return true if the hints have anything for the key. */
-bool sloppy_has_hint(const struct sloppy_site *site, uint32_t slot,
+bool sloppy_has_hint(const struct sloppy_location *location, uint32_t slot,
                      uint64_t hash);
 /* For each of the write's slots, before it runs. */
-void sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot);
+void sloppy_prepare_slot(const struct sloppy_location *location, uint32_t slot);
 /* Prepare to send the changes, which are in the format of an entry. The caller
  * has appended them if it is the primary. Return NULL if a value cannot be
  * loaded. */
-struct shipment *sloppy_ship(const struct sloppy_site *site,
+struct shipment *sloppy_ship(const struct sloppy_location *location,
                              const struct copy_plan *plan,
                              struct bytes changes);
 /* Send what is due. Return true once the write is stored often enough. */

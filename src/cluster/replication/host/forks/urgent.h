@@ -1,6 +1,6 @@
 /*
  * urgent.h - deliver single slots ahead of the others, for own_writes.h and
- * held_writes.h.
+ * peer_writes.h.
  *
  * The ordinary deliveries visit all slots, and can take minutes. A second pair
  * visits only those that some node's command waits for. Delivering a cell twice

@@ -1,4 +1,4 @@
-#include "coord/txn/cross_hold.h"
+#include "coord/txn/cross_lock.h"
 
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/own_reads.h"
@@ -15,22 +15,22 @@
 #include "storage/txn/walks.h"
 
 static uint32_t
-set_count(const struct cross_hold *hold)
+set_count(const struct cross_lock *lock)
 {
-    return (uint32_t)(hold->sets.used / sizeof(uint64_t));
+    return (uint32_t)(lock->sets.used / sizeof(uint64_t));
 }
 
 static uint64_t
-set_at(const struct cross_hold *hold, uint32_t at)
+set_at(const struct cross_lock *lock, uint32_t at)
 {
-    return ((const uint64_t *)(const void *)hold->sets.data)[at];
+    return ((const uint64_t *)(const void *)lock->sets.data)[at];
 }
 
 bool
-cross_hold_require(struct cross *cross)
+cross_lock_require(struct cross *cross)
 {
-    if (cross->hold.is_needed) return true;
-    cross->hold.is_needed = cross->needs_leases = true;
+    if (cross->lock.is_needed) return true;
+    cross->lock.is_needed = cross->needs_leases = true;
     cross_abandon(cross, CROSS_RESTART);
     return false;
 }
@@ -38,7 +38,7 @@ cross_hold_require(struct cross *cross)
 static void
 give_up_if_stuck(struct cross *cross)
 {
-    if (set_locks_has_stuck_hold(cross->coord))
+    if (set_locks_has_stuck_lock(cross->coord))
         cross_answer(cross, BYTES_LIT("-" ALL_KEYS_BUSY_ERROR "\r\n"));
 }
 
@@ -49,24 +49,24 @@ static void
 lease_all_slots(struct cross *cross)
 {
     struct coord *coord = cross->coord;
-    struct cross_hold *hold = &cross->hold;
+    struct cross_lock *lock = &cross->lock;
     uint32_t count = store_slot_count(coord->store);
     uint16_t *slots = mem_must_array(NULL, count, sizeof(*slots));
     const struct lease_request request = {
         .kind = LEASE_TRANSACTION,
         .worker = coord->env->worker,
-        .owner = hold->id,
+        .owner = lock->id,
         .ticket = lease_queue_ticket(coord, cross->op),
         .is_script = (cross->flags & BRANCH_SCRIPT) != 0};
 
-    hold->has_room =
+    lock->has_room =
         !(cross->flags & BRANCH_WRITES) || gates_has_room(&cross->call);
     for (uint32_t i = 0; i < count; i++)
         slots[i] = (uint16_t)i;
-    hold->lease = leases_enter(lease_table(coord), &request, slots, count);
+    lock->lease = leases_enter(lease_table(coord), &request, slots, count);
     mem_free(slots);
     while (cross_is_running(cross) &&
-           !leases_try(lease_table(coord), hold->lease, coord_now(coord))) {
+           !leases_try(lease_table(coord), lock->lease, coord_now(coord))) {
         give_up_if_stuck(cross);
         if (cross_is_running(cross)) cross_sleep(cross, 1);
     }
@@ -93,7 +93,7 @@ list_sets(struct cross *cross)
     uint64_t seen[SLOT_COUNT / 64] = {0};
     struct outages outages = {0};
 
-    cross->hold.sets.used = 0;
+    cross->lock.sets.used = 0;
     waiting_lock(coord);
     for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
         uint64_t id = sets_id(sets, slot);
@@ -102,7 +102,7 @@ list_sets(struct cross *cross)
 
         if (seen[index / 64] >> index % 64 & 1) continue;
         seen[index / 64] |= UINT64_C(1) << index % 64;
-        buf_must_add(&cross->hold.sets, &id, sizeof(id));
+        buf_must_add(&cross->lock.sets, &id, sizeof(id));
         if (id != 0 && sets_route(sets, id, &route)) {
             outages.has_fork |= route.acting != RING_NOBODY;
             outages.is_waiting |= route.is_waiting;
@@ -119,19 +119,19 @@ static void
 run_step(struct cross *cross, enum flush_phase phase, uint32_t from,
          uint32_t until)
 {
-    const struct cross_hold *hold = &cross->hold;
+    const struct cross_lock *lock = &cross->lock;
     struct buf first = {0};
     struct parts *parts;
 
     if (from == until) return;
     parts = parts_new(JOIN_TRANSACTION, 2);
-    wire_put_u64(&first, set_at(hold, 0));
+    wire_put_u64(&first, set_at(lock, 0));
     for (uint32_t i = from; i < until; i++)
         flush_step_add(parts,
                        &(struct flush_step){.phase = phase,
                                             .db = -1,
-                                            .id = hold->id,
-                                            .set = set_at(hold, i),
+                                            .id = lock->id,
+                                            .set = set_at(lock, i),
                                             .others = buf_bytes(&first)});
     buf_deinit(&first);
     if (!cross_round(cross, parts)) return;
@@ -146,18 +146,18 @@ run_step(struct cross *cross, enum flush_phase phase, uint32_t from,
 }
 
 static void
-hold_all_sets(struct cross *cross)
+lock_all_sets(struct cross *cross)
 {
-    struct cross_hold *hold = &cross->hold;
+    struct cross_lock *lock = &cross->lock;
 
-    run_step(cross, FLUSH_HOLD, 0, 1);
-    if (!cross_is_running(cross)) hold->sets.used = sizeof(uint64_t);
-    run_step(cross, FLUSH_HOLD, 1, set_count(hold));
+    run_step(cross, FLUSH_LOCK, 0, 1);
+    if (!cross_is_running(cross)) lock->sets.used = sizeof(uint64_t);
+    run_step(cross, FLUSH_LOCK, 1, set_count(lock));
 }
 
-/* Return false if the attempt goes on without a hold, or has been abandoned. */
+/* Return false if the attempt goes on without a lock, or has been abandoned. */
 static bool
-may_hold_sets(struct cross *cross)
+may_lock_sets(struct cross *cross)
 {
     struct coord *coord = cross->coord;
     struct outages outages;
@@ -167,86 +167,86 @@ may_hold_sets(struct cross *cross)
     for (;;) {
         outages = list_sets(cross);
         if (!cross_is_running(cross) ||
-            (!outages.is_waiting && !own_reads_hold_listings(coord) &&
+            (!outages.is_waiting && !own_reads_delay_listings(coord) &&
              split_writes_admit(coord, cross->op)))
             break;
         cross_sleep(cross, RETRY_MS);
     }
     give_up_if_stuck(cross);
-    cross->hold.is_waived =
+    cross->lock.is_waived =
         outages.has_fork && !leadership_is_strict(coord, cross->op->own);
-    return cross_is_running(cross) && !cross->hold.is_waived;
+    return cross_is_running(cross) && !cross->lock.is_waived;
 }
 
 /* ---- Both ---- */
 
 void
-cross_hold_take(struct cross *cross)
+cross_lock_take(struct cross *cross)
 {
-    struct cross_hold *hold = &cross->hold;
+    struct cross_lock *lock = &cross->lock;
     bool is_alone = coord_is_alone(cross->coord);
 
-    if (!hold->is_needed || hold->id != 0 || !cross_is_running(cross) ||
-        (!is_alone && !may_hold_sets(cross)))
+    if (!lock->is_needed || lock->id != 0 || !cross_is_running(cross) ||
+        (!is_alone && !may_lock_sets(cross)))
         return;
-    hold->id = hold_id_new(cross_new_id(cross));
+    lock->id = lock_id_new(cross_new_id(cross));
     cross->id = cross_new_id(cross);
     if (is_alone) {
         lease_all_slots(cross);
     } else {
-        hold_all_sets(cross);
+        lock_all_sets(cross);
     }
     cross->began_ms = coord_now(cross->coord);
 }
 
 void
-cross_hold_check(struct cross *cross)
+cross_lock_check(struct cross *cross)
 {
-    const struct cross_hold *hold = &cross->hold;
+    const struct cross_lock *lock = &cross->lock;
 
     /* It may have read a fork. */
-    if (hold->is_waived && cross->coord->view->sloppy_quorum != 1 &&
+    if (lock->is_waived && cross->coord->view->sloppy_quorum != 1 &&
         (cross_phases_quorum(cross).mode == MODE_STRICT ||
          quorum_guards_claim(cross->coord, &cross->call)))
         cross_abandon(cross, CROSS_RETRY);
     /* The only set checks it with the write. */
-    if (hold->id != 0 && set_count(hold) > 1)
-        run_step(cross, FLUSH_CHECK, 0, set_count(hold));
+    if (lock->id != 0 && set_count(lock) > 1)
+        run_step(cross, FLUSH_CHECK, 0, set_count(lock));
 }
 
 void
-cross_hold_release(struct cross *cross, bool confirms)
+cross_lock_release(struct cross *cross, bool confirms)
 {
-    struct cross_hold *hold = &cross->hold;
+    struct cross_lock *lock = &cross->lock;
     enum cross_ending ending = cross->ending;
 
-    if (hold->id == 0) return;
-    if (hold->lease != NULL) {
-        lease_queue_leave(cross->coord, &hold->lease);
+    if (lock->id == 0) return;
+    if (lock->lease != NULL) {
+        lease_queue_leave(cross->coord, &lock->lease);
     } else {
         cross_revive(cross);
-        hold->is_ending = true;
-        run_step(cross, FLUSH_RELEASE, 0, set_count(hold));
+        lock->is_ending = true;
+        run_step(cross, FLUSH_RELEASE, 0, set_count(lock));
         if (!cross->is_cancelled && (!confirms || ending != CROSS_RUNNING))
             cross->ending = ending;
         cross->nest.is_abandoned = !cross_is_running(cross);
     }
-    buf_deinit(&hold->sets);
-    *hold = (struct cross_hold){.is_needed = true};
+    buf_deinit(&lock->sets);
+    *lock = (struct cross_lock){.is_needed = true};
 }
 
-/* An old set is sealed only without a hold, and the transaction's requests
+/* An old set is sealed only without a lock, and the transaction's requests
  * would wait for the new ones. Any member may become a primary, so all are
  * told. */
 void
-cross_hold_renew(struct cross *cross)
+cross_lock_renew(struct cross *cross)
 {
     struct coord *coord = cross->coord;
-    const struct cross_hold *hold = &cross->hold;
-    struct branch_news news = {.transaction = hold->id};
+    const struct cross_lock *lock = &cross->lock;
+    struct branch_news news = {.transaction = lock->id};
 
-    if (hold->id == 0 || hold->lease != NULL || hold->is_ending) return;
-    news.keeps = ring_set_epoch(set_at(hold, 0)) ==
+    if (lock->id == 0 || lock->lease != NULL || lock->is_ending) return;
+    news.keeps = ring_set_epoch(set_at(lock, 0)) ==
                  sets_status(coord->ordered.sets)->epoch;
     for (uint32_t node = 1; node < RING_NUMBERS; node++) {
         if (ring_map_has_member(ring_view_map(coord->view), node))

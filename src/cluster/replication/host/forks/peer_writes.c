@@ -1,20 +1,20 @@
-#include "cluster/replication/host/forks/held_writes.h"
+#include "cluster/replication/host/forks/peer_writes.h"
 
 #include "base/memory.h"
 #include "base/timing.h"
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/forks/urgent.h"
 
-/* An item of an announcement is `u64 set | HELD_BIT, u64 tenure or 0`. Release
- * 1.0 takes it for an unknown set, and skips it. */
-#define HELD_BIT (UINT64_C(1) << 61)
+/* An item of an announcement is `u64 set | ANNOUNCED_BIT, u64 tenure or 0`.
+ * Release 1.0 takes it for an unknown set, and skips it. */
+#define ANNOUNCED_BIT (UINT64_C(1) << 61)
 /* Also set if the primary of that tenure has all the writes. It may have been
  * deposed without knowing it, so they are announced until they have committed.
  */
 #define ARRIVED_BIT (UINT64_C(1) << 60)
 
 /* How far a holder's writes to a slot have come. */
-enum progress { COMMITTED, ARRIVED, HELD };
+enum progress { COMMITTED, ARRIVED, UNDELIVERED };
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
 enum { UNMARKED, DELIVERED, MARKED, ASKED };
@@ -68,7 +68,7 @@ static bool
 holds_keys(const struct delivery *keys, const struct set_view *view,
            uint32_t slot)
 {
-    if (view->local != NULL && rset_held_tenure(view->local->log) != 0)
+    if (view->local != NULL && rset_own_tenure(view->local->log) != 0)
         return !delivery_is_clean(keys, slot);
     return !delivery_has_arrived(keys, slot, ordered_tenure(view)) &&
            !is_prefix(view);
@@ -80,18 +80,18 @@ progress_of(const struct sets *sets, const struct set_view *view, uint32_t slot)
     const struct delivery *hints = &sets->sloppy.hints;
     const struct delivery *keys = &sets->sloppy.keys;
     bool has_keys =
-        !sets->held_writes.is_recovered && !delivery_is_clean(keys, slot);
+        !sets->peer_writes.is_recovered && !delivery_is_clean(keys, slot);
 
     if (!has_keys && delivery_is_clean(hints, slot)) return COMMITTED;
     if (!delivery_has_arrived(hints, slot, ordered_tenure(view)) ||
         (has_keys && holds_keys(keys, view, slot)))
-        return HELD;
+        return UNDELIVERED;
     return ARRIVED;
 }
 
 /* Unlike an announcement, this suspects the keys that a restart has loaded. */
 bool
-held_writes_are_undelivered(const struct sets *sets)
+peer_writes_are_undelivered(const struct sets *sets)
 {
     const struct delivery *keys = &sets->sloppy.keys;
 
@@ -101,7 +101,7 @@ held_writes_are_undelivered(const struct sets *sets)
     for (uint32_t slot = 0; slot < sets->present.table->slot_count; slot++) {
         const struct set_view *view = sets_slot_view(sets, slot);
 
-        if (progress_of(sets, view, slot) == HELD ||
+        if (progress_of(sets, view, slot) == UNDELIVERED ||
             holds_keys(keys, view, slot))
             return true;
     }
@@ -109,7 +109,7 @@ held_writes_are_undelivered(const struct sets *sets)
 }
 
 static void
-list_held_sets(const struct sets *sets, struct buf *items)
+list_undelivered_sets(const struct sets *sets, struct buf *items)
 {
     const struct generation *present = &sets->present;
     const struct ring_sets *table = present->table;
@@ -119,13 +119,13 @@ list_held_sets(const struct sets *sets, struct buf *items)
         uint32_t index = table->of_slot[slot];
         enum progress progress;
 
-        if (worst[index] == HELD) continue;
+        if (worst[index] == UNDELIVERED) continue;
         progress = progress_of(sets, &present->views[index], slot);
         if (progress != COMMITTED) worst[index] = progress;
     }
     for (uint32_t i = 0; i < table->count; i++) {
         if (worst[i] == COMMITTED) continue;
-        wire_put_u64(items, table->sets[i].id | HELD_BIT |
+        wire_put_u64(items, table->sets[i].id | ANNOUNCED_BIT |
                                 (worst[i] == ARRIVED ? ARRIVED_BIT : 0));
         wire_put_u64(items, ordered_tenure(&present->views[i]));
     }
@@ -133,35 +133,35 @@ list_held_sets(const struct sets *sets, struct buf *items)
 }
 
 void
-held_writes_survey(struct sets *sets)
+peer_writes_survey(struct sets *sets)
 {
-    struct held_writes *held = &sets->held_writes;
+    struct peer_writes *writes = &sets->peer_writes;
     const struct sloppy *sloppy = &sets->sloppy;
     int64_t now_ms = sets->time.now_ms;
     struct buf items = {0};
 
     /* After a shorter stall, the others have not begun to write. */
-    if (UNLIKELY(now_ms - held->turn_ms > LINK_SILENT_MS + ACTING_AFTER_MS) &&
-        now_ms - held->turn_ms > sloppy->limits.wait_ms)
-        held->woke_ms = 0;
-    if (UNLIKELY(held->woke_ms == 0)) {
-        held->woke_ms = now_ms | 1;
+    if (UNLIKELY(now_ms - writes->turn_ms > LINK_SILENT_MS + ACTING_AFTER_MS) &&
+        now_ms - writes->turn_ms > sloppy->limits.wait_ms)
+        writes->woke_ms = 0;
+    if (UNLIKELY(writes->woke_ms == 0)) {
+        writes->woke_ms = now_ms | 1;
         sets->is_calm = false;
     }
-    held->turn_ms = now_ms;
-    if (sloppy->keys.unclean_count == 0) held->is_recovered = false;
+    writes->turn_ms = now_ms;
+    if (sloppy->keys.unclean_count == 0) writes->is_recovered = false;
     if (sloppy->hints.unclean_count > 0 ||
-        (sloppy->keys.unclean_count > 0 && !held->is_recovered)) {
-        if (now_ms < held->survey_ms) return;
-        held->survey_ms = now_ms + SURVEY_MS;
-        list_held_sets(sets, &items);
-    } else if (LIKELY(held->items.used == 0)) {
+        (sloppy->keys.unclean_count > 0 && !writes->is_recovered)) {
+        if (now_ms < writes->survey_ms) return;
+        writes->survey_ms = now_ms + SURVEY_MS;
+        list_undelivered_sets(sets, &items);
+    } else if (LIKELY(writes->items.used == 0)) {
         return;
     }
-    if (!bytes_equal(buf_bytes(&items), buf_bytes(&held->items)))
+    if (!bytes_equal(buf_bytes(&items), buf_bytes(&writes->items)))
         sets->is_calm = false;
-    buf_deinit(&held->items);
-    held->items = items;
+    buf_deinit(&writes->items);
+    writes->items = items;
 }
 
 /* ---- Marks ---- */
@@ -187,7 +187,7 @@ set_state(struct sets *sets, struct announced_holder *holder, uint32_t slot,
 static struct announced_holder **
 find_holder(struct sets *sets, uint16_t node)
 {
-    struct announced_holder **link = &sets->held_writes.holders;
+    struct announced_holder **link = &sets->peer_writes.holders;
 
     while (*link != NULL && (*link)->node != node)
         link = &(*link)->next;
@@ -207,11 +207,11 @@ drop_holder(struct sets *sets, struct announced_holder **link)
 }
 
 void
-held_writes_deinit(struct sets *sets)
+peer_writes_deinit(struct sets *sets)
 {
-    while (sets->held_writes.holders != NULL)
-        drop_holder(sets, &sets->held_writes.holders);
-    buf_deinit(&sets->held_writes.items);
+    while (sets->peer_writes.holders != NULL)
+        drop_holder(sets, &sets->peer_writes.holders);
+    buf_deinit(&sets->peer_writes.items);
 }
 
 /* Mark the slots of these present sets, and no others. Those that have been
@@ -255,7 +255,7 @@ has_just_returned(const struct sets *sets, const struct set_view *view,
                   int64_t ms)
 {
     const struct outage *outage = &view->outage;
-    int64_t woke_ms = sets->held_writes.woke_ms;
+    int64_t woke_ms = sets->peer_writes.woke_ms;
     int64_t since_ms = sets->time.now_ms - ms;
 
     if (!sets->sloppy.limits.can_fork) return false;
@@ -273,7 +273,7 @@ may_find_primary(const struct sets *sets, const struct set_view *view)
     const struct outage *outage = &view->outage;
     int64_t since_ms = sets->time.now_ms - FINDING_MS;
 
-    if (set_view_has_quorum(view) && sets->held_writes.woke_ms > since_ms)
+    if (set_view_has_quorum(view) && sets->peer_writes.woke_ms > since_ms)
         return true;
     return (set_view_has_quorum(view) || outage->is_waiting) &&
            outage->ended_ms > since_ms && outage->earlier_ms >= ACTING_AFTER_MS;
@@ -308,7 +308,7 @@ follow_holder(struct sets *sets, uint16_t node, struct bytes items,
     ids->used = 0;
     while (!wire_is_done(&reader)) {
         uint64_t item = wire_u64(&reader), tenure = wire_u64(&reader);
-        uint64_t id = (item ^ HELD_BIT) & ~ARRIVED_BIT;
+        uint64_t id = (item ^ ANNOUNCED_BIT) & ~ARRIVED_BIT;
         const struct set_view *view = generation_view(&sets->present, id);
 
         if (view == NULL || ((item & ARRIVED_BIT) && tenure == view->tenure))
@@ -333,7 +333,7 @@ follow_holder(struct sets *sets, uint16_t node, struct bytes items,
 static bool
 is_unheard(const struct sets *sets, const struct sets_peer *peer)
 {
-    int64_t woke_ms = sets->held_writes.woke_ms;
+    int64_t woke_ms = sets->peer_writes.woke_ms;
     int64_t since_ms = sets->time.now_ms - HEARING_MS;
 
     if (sets->removed[peer->node / 64] >> peer->node % 64 & 1) return false;
@@ -373,12 +373,12 @@ is_in_reach(const struct sets *sets, uint16_t node)
 }
 
 void
-held_writes_follow(struct sets *sets)
+peer_writes_follow(struct sets *sets)
 {
-    struct held_writes *held = &sets->held_writes;
+    struct peer_writes *writes = &sets->peer_writes;
     struct buf ids = {0};
 
-    for (struct announced_holder **link = &held->holders; *link != NULL;) {
+    for (struct announced_holder **link = &writes->holders; *link != NULL;) {
         if (sets->present.table != NULL && is_in_reach(sets, (*link)->node)) {
             link = &(*link)->next;
         } else {
@@ -393,7 +393,7 @@ held_writes_follow(struct sets *sets)
             follow_holder(sets, peer->node, buf_bytes(&peer->announcement),
                           &ids);
     }
-    follow_holder(sets, (uint16_t)sets->self, buf_bytes(&held->items), &ids);
+    follow_holder(sets, (uint16_t)sets->self, buf_bytes(&writes->items), &ids);
     follow_unheard(sets, &ids);
     buf_deinit(&ids);
 }
@@ -417,11 +417,11 @@ ask_once(struct sets *sets, struct announced_holder *holder, uint32_t slot)
 
 /* The wait has its own limits, so it costs the command no timeout. */
 bool
-held_writes_are_awaited(struct sets *sets, uint32_t slot)
+peer_writes_are_awaited(struct sets *sets, uint32_t slot)
 {
     bool is_awaited = false;
 
-    for (struct announced_holder *holder = sets->held_writes.holders;
+    for (struct announced_holder *holder = sets->peer_writes.holders;
          holder != NULL; holder = holder->next) {
         if (holder->states[slot] < MARKED) continue;
         is_awaited = true;
@@ -434,12 +434,12 @@ held_writes_are_awaited(struct sets *sets, uint32_t slot)
 /* The ordinary delivery usually ends first. But only questions can show that a
  * holder is stuck. */
 bool
-held_writes_any_are_awaited(struct sets *sets)
+peer_writes_any_are_awaited(struct sets *sets)
 {
     uint32_t count = store_slot_count(sets->config.store);
     bool is_awaited = false;
 
-    for (struct announced_holder *holder = sets->held_writes.holders;
+    for (struct announced_holder *holder = sets->peer_writes.holders;
          holder != NULL; holder = holder->next) {
         uint32_t slot = holder->first_slot;
 
@@ -457,7 +457,7 @@ held_writes_any_are_awaited(struct sets *sets)
 /* A holder that has yet to find the primary may have given the writes to the
  * acting node. Then that one is awaited instead. */
 void
-held_writes_answer(struct sets *sets, uint16_t node,
+peer_writes_answer(struct sets *sets, uint16_t node,
                    const struct cells_message *answer)
 {
     struct announced_holder *holder = *find_holder(sets, node);
@@ -513,9 +513,9 @@ age_questions(struct sets *sets, struct announced_holder *holder)
 }
 
 void
-held_writes_tick(struct sets *sets)
+peer_writes_tick(struct sets *sets)
 {
-    for (struct announced_holder *holder = sets->held_writes.holders;
+    for (struct announced_holder *holder = sets->peer_writes.holders;
          holder != NULL; holder = holder->next) {
         if (holder->has_questions) age_questions(sets, holder);
         holder->is_advancing = false;

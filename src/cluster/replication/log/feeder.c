@@ -1,5 +1,5 @@
 /*
- * feed.c - which follower passes the log on in a data centre far from the
+ * feeder.c - which follower passes the log on in a data centre far from the
  * primary. stream.c does the sending. These choices affect only progress.
  */
 #include "cluster/replication/log/state.h"
@@ -24,9 +24,9 @@ allows_feeders(const struct rset *set)
 }
 
 void
-set_feed_allow(struct rset *set)
+set_feeder_allow(struct rset *set)
 {
-    uint32_t allowed = allows_feeders(set) ? set->feed.distant : 0;
+    uint32_t allowed = allows_feeders(set) ? set->feeding.distant : 0;
 
     for (uint32_t i = 0; allowed >> i != 0; i++) {
         struct set_owner *owner = &set->owners[i];
@@ -52,7 +52,7 @@ distant_primary(const struct rset *set)
         own->disk != RSET_DISK_FREE || own->has_declined)
         return NULL;
     primary = set_peers_leader(set);
-    if (primary == RSET_NO_OWNER || !(set->feed.distant >> primary & 1) ||
+    if (primary == RSET_NO_OWNER || !(set->feeding.distant >> primary & 1) ||
         !(set->owners[primary].status.may_be_fed >> set->options.self & 1))
         return NULL;
     return &set->owners[primary].status;
@@ -74,7 +74,8 @@ is_candidate(const struct rset *set, uint32_t index)
 {
     const struct set_owner *owner = &set->owners[index];
 
-    return !((set->feed.distant | set->feed.shunned | set->avoided) >> index &
+    return !((set->feeding.distant | set->feeding.shunned | set->avoided) >>
+                 index &
              1) &&
            index != set->options.self && owner->is_reachable &&
            owner->status.promise == set->own->promise;
@@ -121,12 +122,12 @@ best_feeder(const struct rset *set, const struct set_status *primary)
     uint32_t awaited = 0;
 
     if (set->has_provisional || own->is_forked ||
-        (set->rank != RSET_ANY && !needs_fill))
+        (set->priority != RSET_ANY && !needs_fill))
         return 0;
     if (own->feeder != 0 && suits(set, primary, own->feeder - 1U))
         return own->feeder;
     for (uint32_t step = 0; step < set->options.owners; step++) {
-        uint32_t i = (set->feed.first + step) % set->options.owners;
+        uint32_t i = (set->feeding.first + step) % set->options.owners;
 
         is_before &= i != set->options.self;
         if ((is_before || needs_fill) && suits(set, primary, i)) return i + 1;
@@ -145,10 +146,10 @@ change_feeder(struct rset *set, uint32_t feeder)
     uint32_t old = set->own->feeder;
 
     if (old != 0 && (!set->owners[old - 1].is_reachable ||
-                     (set->feed.shunned >> (old - 1) & 1)))
-        set->feed.failures++;
+                     (set->feeding.shunned >> (old - 1) & 1)))
+        set->feeding.failures++;
     set->own->feeder = (uint8_t)feeder;
-    set->feed.stall_ticks = 0;
+    set->feeding.stall_ticks = 0;
     set->is_receiving = false;
     if (set->own->is_repairing) {
         set_peers_restart_streams(set);
@@ -158,7 +159,7 @@ change_feeder(struct rset *set, uint32_t feeder)
 }
 
 void
-set_feed_choose(struct rset *set)
+set_feeder_choose(struct rset *set)
 {
     struct set_status *own = set->own;
     const struct set_status *primary = distant_primary(set);
@@ -181,8 +182,8 @@ review(struct rset *set)
 {
     struct set_status before = *set->own;
 
-    set_feed_choose(set);
-    set_feed_allow(set);
+    set_feeder_choose(set);
+    set_feeder_allow(set);
     if (!set_status_has_same_flags(&before, set->own)) set_peers_changed(set);
 }
 
@@ -190,13 +191,13 @@ void
 rset_note_distant(struct rset *set, uint32_t owners, uint32_t turn)
 {
     uint32_t near = ((1U << set->options.owners) - 1) & ~owners;
-    bool has_changed = owners != set->feed.distant;
+    bool has_changed = owners != set->feeding.distant;
 
     ASSERT(near >> set->options.self & 1);
     for (turn %= set_mask_count(near); turn > 0; turn--)
         near &= near - 1;
-    set->feed.first = (uint32_t)__builtin_ctz(near);
-    set->feed.distant = owners;
+    set->feeding.first = (uint32_t)__builtin_ctz(near);
+    set->feeding.distant = owners;
     if (has_changed) review(set);
 }
 
@@ -213,10 +214,10 @@ watch_feeder(struct rset *set)
         !set_is_fed_by(set, own->feeder - 1U) ||
         (!own->is_repairing &&
          !position_less(own->position, primary->position))) {
-        set->feed.stall_ticks = 0;
-    } else if (++set->feed.stall_ticks > patience) {
-        set->feed.shunned |= 1U << (own->feeder - 1);
-        set->feed.shun_ticks = FEEDER_SHUN_TICKS;
+        set->feeding.stall_ticks = 0;
+    } else if (++set->feeding.stall_ticks > patience) {
+        set->feeding.shunned |= 1U << (own->feeder - 1);
+        set->feeding.shun_ticks = FEEDER_SHUN_TICKS;
     }
 }
 
@@ -228,7 +229,7 @@ advertise(struct rset *set)
     for (uint32_t i = 0; set->own->can_feed && i < set->options.owners; i++) {
         struct set_owner *owner = &set->owners[i];
 
-        if (i == set->options.self || (set->feed.distant >> i & 1) ||
+        if (i == set->options.self || (set->feeding.distant >> i & 1) ||
             !owner->is_reachable ||
             position_equal(owner->told.position, set->own->position))
             continue;
@@ -238,10 +239,10 @@ advertise(struct rset *set)
 }
 
 void
-set_feed_tick(struct rset *set)
+set_feeder_tick(struct rset *set)
 {
-    if (set->feed.shun_ticks > 0 && --set->feed.shun_ticks == 0)
-        set->feed.shunned = 0;
+    if (set->feeding.shun_ticks > 0 && --set->feeding.shun_ticks == 0)
+        set->feeding.shunned = 0;
     watch_feeder(set);
     review(set);
     advertise(set);
@@ -252,5 +253,5 @@ rset_feeder(const struct rset *set)
 {
     return (struct rset_feeder){
         .owner = set->own->feeder != 0 ? set->own->feeder - 1U : RSET_NO_OWNER,
-        .failures = set->feed.failures};
+        .failures = set->feeding.failures};
 }

@@ -1,4 +1,4 @@
-#include "coord/one_set/held_write.h"
+#include "coord/one_set/copy_wait.h"
 
 #include "bus/wire.h"
 #include "cluster/replication/host/read_leases.h"
@@ -10,12 +10,12 @@
 #include "coord/replies.h"
 
 enum {
-    HOLD_MS = 1000,
-    ANSWER_MS = 200,       /* for an owner to say that its hold has timed out */
+    DELAY_MS = 1000,
+    ANSWER_MS = 200, /* for an owner to say that its delay has timed out */
     QUESTIONS_MAX = 65536, /* further ones are answered at once */
 };
 
-struct hold {
+struct delay {
     uint64_t set;
     struct position position;
     int64_t until_ms;
@@ -24,14 +24,14 @@ struct hold {
 struct copy_question {
     struct link *link;
     uint64_t request_id;
-    struct hold hold;
+    struct delay delay;
 };
 
 /* Under steady writes, a copy never has the latest. It has also caught up if it
- * gets `probe` in the time that a hold would have had. */
+ * gets `probe` in the time that a delay would have had. */
 struct late_copy {
-    struct hold probe;
-    uint64_t last_index; /* of the replies that were not held */
+    struct delay probe;
+    uint64_t last_index; /* of the replies that were not delayed */
 };
 
 /* ---- Late copies ---- */
@@ -55,20 +55,20 @@ find_late(struct coord *coord, uint64_t set)
 }
 
 static void
-note_late(struct coord *coord, const struct hold *hold)
+note_late(struct coord *coord, const struct delay *delay)
 {
-    struct late_copy late = {*hold, hold->position.index};
+    struct late_copy late = {*delay, delay->position.index};
 
-    if (find_late(coord, hold->set) == NULL)
+    if (find_late(coord, delay->set) == NULL)
         buf_must_add(&coord->ordered.late_copies, &late, sizeof(late));
 }
 
-/* Return true if the copy has not caught up, so this reply is not held. */
+/* Return true if the copy has not caught up, so this reply is not delayed. */
 static bool
-is_still_late(struct coord *coord, const struct hold *hold,
+is_still_late(struct coord *coord, const struct delay *delay,
               const struct local_set *local)
 {
-    struct late_copy *late = find_late(coord, hold->set);
+    struct late_copy *late = find_late(coord, delay->set);
     uint64_t commit = local != NULL ? rset_info(local->log).commit : 0;
     bool has_probe;
 
@@ -79,8 +79,8 @@ is_still_late(struct coord *coord, const struct hold *hold,
         late->probe.set = 0; /* find_late() drops it */
         return false;
     }
-    if (has_probe) late->probe = *hold;
-    late->last_index = max_u64(late->last_index, hold->position.index);
+    if (has_probe) late->probe = *delay;
+    late->last_index = max_u64(late->last_index, delay->position.index);
     return true;
 }
 
@@ -112,7 +112,7 @@ has_entry(const struct rset_info *info, struct position position)
 
 /* Return true if later reads will see the write. A copy that passes its reads
  * on anyway need only go on doing so until it has the entry. One that loses its
- * primary during the hold may be about to serve them alone (scope.h). */
+ * primary during the delay may be about to serve them alone (scope.h). */
 static bool
 covers_reads(struct local_set *local, struct position position, bool is_new)
 {
@@ -128,18 +128,18 @@ covers_reads(struct local_set *local, struct position position, bool is_new)
 }
 
 static bool
-is_over(struct coord *coord, const struct hold *hold, bool is_new)
+is_over(struct coord *coord, const struct delay *delay, bool is_new)
 {
-    struct local_set *local = sets_find(coord->ordered.sets, hold->set);
+    struct local_set *local = sets_find(coord->ordered.sets, delay->set);
 
-    if (is_new && is_still_late(coord, hold, local)) return true;
-    if (local == NULL && !is_about_to_start(coord, hold->set)) return true;
-    if (local != NULL && covers_reads(local, hold->position, is_new)) {
-        CHECK_RULES(op_check_hold_ends(local, hold->position.index));
+    if (is_new && is_still_late(coord, delay, local)) return true;
+    if (local == NULL && !is_about_to_start(coord, delay->set)) return true;
+    if (local != NULL && covers_reads(local, delay->position, is_new)) {
+        CHECK_RULES(op_check_delay_ends(local, delay->position.index));
         return true;
     }
-    if (coord_now(coord) < hold->until_ms) return false;
-    note_late(coord, hold);
+    if (coord_now(coord) < delay->until_ms) return false;
+    note_late(coord, delay);
     return true;
 }
 
@@ -161,7 +161,7 @@ has_local_rule(const struct coord *coord)
  * the client's node. Once remote owners have replaced late ones, even a read in
  * this data centre can miss the write. */
 bool
-held_write_add_position(const struct coord *coord, struct op *op)
+copy_wait_add_position(const struct coord *coord, struct op *op)
 {
     const struct ring_view *view = coord->view;
     uint32_t asker = coord_link_of(op->asker.link)->number;
@@ -172,8 +172,7 @@ held_write_add_position(const struct coord *coord, struct op *op)
         !(op->asker.hops > 1 && op->touched_count > 0 &&
           set_scope_spans_wan(coord, op->touched->slot)))
         return false;
-    if (!held_write_has_scope(coord, op) && !has_local_rule(coord))
-        return false;
+    if (!copy_wait_has_scope(coord, op) && !has_local_rule(coord)) return false;
     replies_add_position(
         &op->reply, (struct position){op->set.tenure, op->set.ticket.index});
     return true;
@@ -181,12 +180,12 @@ held_write_add_position(const struct coord *coord, struct op *op)
 
 /* ---- The client's node ---- */
 
-static struct hold
-hold_of(const struct op *op)
+static struct delay
+delay_of(const struct op *op)
 {
-    return (struct hold){op->set.id,
-                         {op->set.tenure, op->set.ticket.index},
-                         op->set.held_until_ms};
+    return (struct delay){op->set.id,
+                          {op->set.tenure, op->set.ticket.index},
+                          op->set.delayed_until_ms};
 }
 
 static void
@@ -205,21 +204,21 @@ ask_owner(struct coord *coord, struct op *op, struct link *link)
 
 /* If the owner that was asked is lost, another takes over the reads. */
 static struct outcome
-poll_hold(struct coord *coord, struct op *op, bool is_new)
+poll_delay(struct coord *coord, struct op *op, bool is_new)
 {
-    const struct hold hold = hold_of(op);
+    const struct delay delay = delay_of(op);
     uint32_t owner = op->set.asked_owner;
     bool may_leave = owner == RING_NOBODY
-                         ? is_over(coord, &hold, is_new)
+                         ? is_over(coord, &delay, is_new)
                          : !coord_link_is_usable(coord, owner) ||
-                               coord_now(coord) >= hold.until_ms + ANSWER_MS;
+                               coord_now(coord) >= delay.until_ms + ANSWER_MS;
 
     return may_leave ? verdict_apply(coord, op, SET_DONE)
                      : waiting_go_on(coord, op);
 }
 
 struct outcome
-held_write_take(struct coord *coord, struct op *op, struct position position)
+copy_wait_take(struct coord *coord, struct op *op, struct position position)
 {
     struct op_set *set = &op->set;
     struct set_route route;
@@ -230,14 +229,14 @@ held_write_take(struct coord *coord, struct op *op, struct position position)
     set->ticket.index = position.index;
     if (set->is_foreign) return verdict_apply(coord, op, SET_DONE);
     op_mark(op, OP_HAS_RUN);
-    op_set_advance(set, STAGE_HELD);
-    set->held_until_ms = coord_now(coord) + HOLD_MS;
+    op_set_advance(set, STAGE_DELAYED);
+    set->delayed_until_ms = coord_now(coord) + DELAY_MS;
     set->asked_owner = RING_NOBODY;
     waiting_lock(coord);
     if (sets_route(coord->ordered.sets, set->id, &route) &&
         ring_set_member_index(&route.set, coord_self(coord)) < 0)
         set->asked_owner = (uint16_t)set_scope_local_owner(coord, &route);
-    outcome = poll_hold(coord, op, true);
+    outcome = poll_delay(coord, op, true);
     sets_leave(coord->ordered.sets);
     if (outcome.kind == OUTCOME_NONE && set->asked_owner != RING_NOBODY)
         ask_owner(coord, op, coord_link_to(coord, set->asked_owner));
@@ -245,17 +244,18 @@ held_write_take(struct coord *coord, struct op *op, struct position position)
 }
 
 struct outcome
-held_write_poll(struct coord *coord, struct op *op)
+copy_wait_poll(struct coord *coord, struct op *op)
 {
-    return poll_hold(coord, op, false);
+    return poll_delay(coord, op, false);
 }
 
 struct outcome
-held_write_take_answer(struct coord *coord, const struct frame *frame)
+copy_wait_take_answer(struct coord *coord, const struct frame *frame)
 {
     struct op *op = op_find(coord, frame->request_id);
 
-    return op != NULL && op->step == STEP_IN_SET && op->set.stage == STAGE_HELD
+    return op != NULL && op->step == STEP_IN_SET &&
+                   op->set.stage == STAGE_DELAYED
                ? verdict_apply(coord, op, SET_DONE)
                : outcome_none();
 }
@@ -273,7 +273,7 @@ try_to_answer(struct coord *coord, const struct copy_question *question,
     bool is_ready;
 
     waiting_lock(coord);
-    is_ready = is_over(coord, &question->hold, is_new) ||
+    is_ready = is_over(coord, &question->delay, is_new) ||
                (is_new && coord->ordered.copy_questions.used >=
                               QUESTIONS_MAX * sizeof(*question));
     if (!is_ready) sets_await(coord->ordered.sets, coord->env->worker);
@@ -287,16 +287,16 @@ try_to_answer(struct coord *coord, const struct copy_question *question,
 }
 
 void
-held_write_take_question(struct coord *coord, struct link *link,
-                         const struct frame *frame)
+copy_wait_take_question(struct coord *coord, struct link *link,
+                        const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     struct copy_question question = {
-        link, frame->request_id, {.until_ms = coord_now(coord) + HOLD_MS}};
+        link, frame->request_id, {.until_ms = coord_now(coord) + DELAY_MS}};
 
-    question.hold.set = wire_varint(&reader);
-    question.hold.position.tenure = wire_varint(&reader);
-    question.hold.position.index = wire_varint(&reader);
+    question.delay.set = wire_varint(&reader);
+    question.delay.position.tenure = wire_varint(&reader);
+    question.delay.position.index = wire_varint(&reader);
     if (!wire_is_done(&reader)) {
         link_break(link, "malformed ASK_COPY frame");
     } else if (!try_to_answer(coord, &question, true)) {
@@ -306,7 +306,7 @@ held_write_take_question(struct coord *coord, struct link *link,
 }
 
 void
-held_write_turn(struct coord *coord)
+copy_wait_turn(struct coord *coord)
 {
     struct buf *list = &coord->ordered.copy_questions;
     struct copy_question *all = (void *)list->data;
@@ -320,7 +320,7 @@ held_write_turn(struct coord *coord)
 }
 
 void
-held_write_link_lost(struct coord *coord, const struct link *link)
+copy_wait_link_lost(struct coord *coord, const struct link *link)
 {
     const struct buf *list = &coord->ordered.copy_questions;
     struct copy_question *all = (void *)list->data;

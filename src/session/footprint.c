@@ -1,21 +1,22 @@
-#include "session/holding.h"
+#include "session/footprint.h"
 
 #include "redis/command/container.h"
 #include "redis/command/txn/multi.h"
 #include "session/session.h"
 
 size_t
-holding_input_bytes(const struct session *session)
+footprint_input_bytes(const struct session *session)
 {
     return (session->query.used > 0 ? session->query.room : 0) +
-           session->holding.direct_bytes + multi_bytes(&session->client);
+           session->footprint.direct_bytes + multi_bytes(&session->client);
 }
 
 size_t
-holding_bytes(const struct session *session)
+footprint_bytes(const struct session *session)
 {
-    return holding_input_bytes(session) + session->client.op_bytes +
-           (session->out.used > 0 ? session->out.room : 0) + session->held.room;
+    return footprint_input_bytes(session) + session->client.op_bytes +
+           (session->out.used > 0 ? session->out.room : 0) +
+           session->early_replies.room;
 }
 
 /* Return true if the session holds more than before. */
@@ -25,62 +26,63 @@ set_totals(struct session *session, struct cmd_env *env, size_t query_room,
 {
     struct client *client = &session->client;
     size_t rooms = client->query_room + client->out_room;
-    size_t was_queued = session->holding.queued_bytes;
+    size_t was_queued = session->footprint.queued_bytes;
 
     metric_add(&env->metrics.client_buffers_bytes,
                query_room + out_room - rooms);
     metric_add(&env->metrics.clients_queued_bytes, queued - was_queued);
     client->query_room = query_room;
     client->out_room = out_room;
-    session->holding.queued_bytes = queued;
+    session->footprint.queued_bytes = queued;
     return query_room + out_room + queued > rooms + was_queued;
 }
 
 void
-holding_count(struct session *session, struct cmd_env *env)
+footprint_count(struct session *session, struct cmd_env *env)
 {
     struct client *client = &session->client;
-    size_t queued = client->op_bytes + multi_bytes(client) + session->held.room;
+    size_t queued =
+        client->op_bytes + multi_bytes(client) + session->early_replies.room;
     bool has_grown =
         set_totals(session, env, session->query.room, session->out.room,
-                   queued >= HOLDING_LEAST ? queued : 0);
+                   queued >= FOOTPRINT_LEAST ? queued : 0);
 
     cmd_env_note_buffers(env, client->query_room, client->out_room);
     env->shared->host->buffers_changed(env, client, has_grown);
 }
 
 void
-holding_forget(struct session *session, struct cmd_env *env)
+footprint_forget(struct session *session, struct cmd_env *env)
 {
     (void)set_totals(session, env, 0, 0, 0);
 }
 
 void
-holding_note_push(struct session *session, size_t bytes)
+footprint_note_push(struct session *session, size_t bytes)
 {
-    session->holding.pushed_end =
-        session->client.net_out + holding_pushed_bytes(session) + bytes;
+    session->footprint.pushed_end =
+        session->client.net_out + footprint_pushed_bytes(session) + bytes;
 }
 
 uint64_t
-holding_pushed_bytes(const struct session *session)
+footprint_pushed_bytes(const struct session *session)
 {
-    uint64_t end = session->holding.pushed_end;
+    uint64_t end = session->footprint.pushed_end;
 
     return end - min_u64(end, session->client.net_out);
 }
 
 void
-holding_note_over_limit(struct session *session, struct cmd_env *env)
+footprint_note_over_limit(struct session *session, struct cmd_env *env)
 {
-    session->holding.close = HOLDING_OVER_LIMIT;
+    session->footprint.close = FOOTPRINT_OVER_LIMIT;
     metric_add(&env->metrics.output_limit_disconnections, 1);
 }
 
 void
-holding_evict(struct session *session, struct cmd_env *env)
+footprint_evict(struct session *session, struct cmd_env *env)
 {
-    session->holding.close = HOLDING_OVER_BUDGET;
+    session->footprint.close = FOOTPRINT_OVER_BUDGET;
     session->client.flags |= CLIENT_KILLED;
     session->wants_more = false;
     buf_deinit(&session->out);
@@ -123,8 +125,8 @@ is_too_large(const struct session *session, const struct cmd_env *env,
 /* The second text does not name the directive, because setting it would turn
  * the check of memory off. */
 const char *
-holding_input_error(const struct session *session, const struct cmd_env *env,
-                    const char *data, size_t total)
+footprint_input_error(const struct session *session, const struct cmd_env *env,
+                      const char *data, size_t total)
 {
     const struct settings *settings = env->shared->settings;
 
@@ -139,7 +141,7 @@ holding_input_error(const struct session *session, const struct cmd_env *env,
 
 /* Short arguments, such as SET's options, may still be missing. */
 bool
-holding_has_large_request(const struct session *session)
+footprint_has_large_request(const struct session *session)
 {
     size_t wants = resp_parser_wants(&session->parser);
 

@@ -12,9 +12,9 @@
  * each expiry also times the slowest copy, from the commit on. While that one
  * trails, expiry is late, and its events need only the commit.
  */
-#include "node/messages/held_events.h"
+#include "node/messages/drop_events.h"
 
-#include "base/chain.h"
+#include "base/dlist.h"
 #include "base/memory.h"
 #include "cluster/replication/host/access.h"
 #include "redis/pubsub/lanes.h"
@@ -27,7 +27,7 @@ enum {
 };
 
 struct group {
-    struct chain in_held;
+    struct dlist in_drops;
     struct lane_place *place; /* NULL: the events are sent or dropped */
     struct buf events, invalidations;
     uint64_t set, run, tenure;
@@ -42,15 +42,15 @@ struct group {
     bool is_timing;  /* it has yet to tell whether a copy trails */
 };
 
-struct held_events {
+struct drop_events {
     struct hub *hub;
-    struct chain groups;
+    struct dlist groups;
     bool is_prompt; /* the slot that active expiry is visiting */
     _Atomic bool has_any, lacks_ticket;
     _Atomic uint64_t progress; /* of the sets, at the last look */
 };
 
-#define GROUP_OF(link) CONTAINER_OF(link, struct group, in_held)
+#define GROUP_OF(link) CONTAINER_OF(link, struct group, in_drops)
 
 static void
 end_events(struct group *group, bool sends)
@@ -66,31 +66,31 @@ static void
 free_group(struct group *group)
 {
     end_events(group, false);
-    chain_remove(&group->in_held);
+    dlist_remove(&group->in_drops);
     buf_deinit(&group->events);
     buf_deinit(&group->invalidations);
     mem_free(group);
 }
 
-struct held_events *
-held_events_new(struct hub *hub)
+struct drop_events *
+drop_events_new(struct hub *hub)
 {
-    struct held_events *held = mem_must_zero(sizeof(*held));
+    struct drop_events *drops = mem_must_zero(sizeof(*drops));
 
-    held->hub = hub;
-    chain_init(&held->groups);
-    return held;
+    drops->hub = hub;
+    dlist_init(&drops->groups);
+    return drops;
 }
 
 void
-held_events_free(struct held_events *held)
+drop_events_free(struct drop_events *drops)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
 
-    if (held == NULL) return;
-    CHAIN_FOR_SAFE(link, next, &held->groups)
+    if (drops == NULL) return;
+    DLIST_FOR_SAFE(link, next, &drops->groups)
         free_group(GROUP_OF(link));
-    mem_free(held);
+    mem_free(drops);
 }
 
 /* ---- roles ---- */
@@ -106,20 +106,20 @@ acts_alone(const struct local_set *local)
            !sets_is_ordered(sets, local->slots[0]);
 }
 
-static enum held_role
+static enum drops_role
 role_in(const struct local_set *local)
 {
-    if (local == NULL || acts_alone(local)) return HELD_ALONE;
-    return rset_held_tenure(local->log) != 0 ? HELD_PRIMARY : HELD_FOLLOWER;
+    if (local == NULL || acts_alone(local)) return DROPS_ALONE;
+    return rset_own_tenure(local->log) != 0 ? DROPS_PRIMARY : DROPS_FOLLOWER;
 }
 
-enum held_role
-held_events_role(struct sets *sets, uint32_t slot)
+enum drops_role
+drop_events_role(struct sets *sets, uint32_t slot)
 {
-    enum held_role role;
+    enum drops_role role;
     bool was_taken;
 
-    if (sets == NULL || lock_order.sets == SETS_HOLD_NONE) return HELD_ALONE;
+    if (sets == NULL || lock_order.sets == SETS_MODE_NONE) return DROPS_ALONE;
     was_taken = execution_lock(sets);
     role = role_in(sets_local_of_slot(sets, slot));
     execution_unlock(sets, was_taken);
@@ -145,21 +145,21 @@ do_all_keep_up(const struct local_set *local)
 /* A primary that cannot commit leaves its keys to whoever can. That also limits
  * the groups to what its backlog takes. */
 enum store_pace
-held_events_pace(struct held_events *held, struct sets *sets, uint32_t slot)
+drop_events_pace(struct drop_events *drops, struct sets *sets, uint32_t slot)
 {
     const struct local_set *local;
 
     if (sets == NULL || !lock_order.is_dropping) return PACE_LATE;
     local = sets_local_of_slot(sets, slot);
-    held->is_prompt = false;
-    if (role_in(local) != HELD_PRIMARY) return PACE_LATE;
+    drops->is_prompt = false;
+    if (role_in(local) != DROPS_PRIMARY) return PACE_LATE;
     if (!local_set_may_write(local)) return PACE_WAIT;
-    held->is_prompt = local->trailed_ms == 0 && do_all_keep_up(local);
-    return held->is_prompt ? PACE_PROMPT : PACE_LATE;
+    drops->is_prompt = local->trailed_ms == 0 && do_all_keep_up(local);
+    return drops->is_prompt ? PACE_PROMPT : PACE_LATE;
 }
 
 struct store_announced
-held_events_announced(struct sets *sets, uint32_t slot)
+drop_events_announced(struct sets *sets, uint32_t slot)
 {
     const struct local_set *local = sets != NULL && lock_order.is_dropping
                                         ? sets_local_of_slot(sets, slot)
@@ -167,47 +167,47 @@ held_events_announced(struct sets *sets, uint32_t slot)
 
     if (local == NULL) return (struct store_announced){0};
     return (struct store_announced){local->reported_tick,
-                                    role_in(local) == HELD_FOLLOWER};
+                                    role_in(local) == DROPS_FOLLOWER};
 }
 
 /* ---- holding ---- */
 
 static struct group *
-group_for(struct held_events *held, const struct local_set *local)
+group_for(struct drop_events *drops, const struct local_set *local)
 {
     uint64_t index = rset_last_index(local->log);
-    uint64_t worker = lock_order.sets == SETS_HOLD_RETURNED
+    uint64_t worker = lock_order.sets == SETS_MODE_RETURNED
                           ? UINT64_C(1) << lock_order.worker
                           : 0;
     struct group *group;
 
-    if (!chain_is_empty(&held->groups)) {
-        group = GROUP_OF(held->groups.prev);
+    if (!dlist_is_empty(&drops->groups)) {
+        group = GROUP_OF(drops->groups.prev);
         if (group->set == local->set->id && group->index == index &&
             group->worker == worker && group->hidden_ms == 0)
             return group;
     }
     group = mem_must(sizeof(*group));
-    *group = (struct group){.place = lanes_reserve(held->hub, local->set->id),
+    *group = (struct group){.place = lanes_reserve(drops->hub, local->set->id),
                             .set = local->set->id,
                             .run = local->run,
-                            .tenure = rset_held_tenure(local->log),
+                            .tenure = rset_own_tenure(local->log),
                             .index = index,
                             .worker = worker};
-    chain_append(&held->groups, &group->in_held);
-    held->has_any = held->lacks_ticket = true;
+    dlist_append(&drops->groups, &group->in_drops);
+    drops->has_any = drops->lacks_ticket = true;
     return group;
 }
 
 bool
-held_events_add(struct held_events *held, struct sets *sets,
+drop_events_add(struct drop_events *drops, struct sets *sets,
                 enum store_loss why, const struct store_key *key,
                 struct bytes events)
 {
     bool was_taken = execution_lock(sets), is_invalidated = false;
     const struct local_set *local = sets_local_of_slot(sets, key->slot);
     bool is_active_expiry = why == LOSS_EXPIRED && lock_order.is_dropping;
-    bool is_prompt = is_active_expiry && held->is_prompt;
+    bool is_prompt = is_active_expiry && drops->is_prompt;
     bool is_timing = is_prompt || (is_active_expiry && local->trailed_ms != 0);
     uint32_t field_tick = why == LOSS_FIELDS && lock_order.is_dropping
                               ? store_expiry_tick(sets->config.store)
@@ -218,7 +218,7 @@ held_events_add(struct held_events *held, struct sets *sets,
         field_expiry_first_tick(sets->config.store, key) < local->reported_tick)
         events.size = 0;
     if (events.size > 0 || is_timing) {
-        struct group *group = group_for(held, local);
+        struct group *group = group_for(drops, local);
 
         if (buf_reserve(&group->events, events.size) == ERR_OK)
             buf_must_add(&group->events, events.data, events.size);
@@ -238,11 +238,11 @@ held_events_add(struct held_events *held, struct sets *sets,
 
 /* The latest entry of a set stands for the earlier ones. */
 static void
-take_over_claims(struct held_events *held, struct group *group)
+take_over_claims(struct drop_events *drops, struct group *group)
 {
-    struct chain *link;
+    struct dlist *link;
 
-    CHAIN_FOR(link, &held->groups) {
+    DLIST_FOR(link, &drops->groups) {
         if (GROUP_OF(link)->set == group->set &&
             GROUP_OF(link)->tenure == group->tenure)
             GROUP_OF(link)->overstates = false;
@@ -252,7 +252,7 @@ take_over_claims(struct held_events *held, struct group *group)
 
 /* No successor would announce the fields that were left out. */
 static void
-review_claim(struct held_events *held, struct group *group,
+review_claim(struct drop_events *drops, struct group *group,
              const struct sets *sets, bool leads)
 {
     const struct item gap = {
@@ -261,21 +261,21 @@ review_claim(struct held_events *held, struct group *group,
     if (store_swept_tick(sets->config.store) >= group->field_tick)
         group->overstates = false;
     if (leads || !group->overstates) return;
-    hub_send_gap(held->hub, &gap, sets->time.now_ms);
+    hub_send_gap(drops->hub, &gap, sets->time.now_ms);
     group->overstates = false;
 }
 
 /* Only an entry from after the losses shows that this node was still primary.
  */
 static void
-take_ticket(struct held_events *held, struct group *group,
+take_ticket(struct drop_events *drops, struct group *group,
             struct local_set *local)
 {
     if (group->field_tick != 0 || rset_last_index(local->log) == group->index) {
         if (!local_set_may_write(local)) return;
         local_set_append_report(local, group->field_tick);
     }
-    if (group->field_tick != 0) take_over_claims(held, group);
+    if (group->field_tick != 0) take_over_claims(drops, group);
     group->ticket = (struct rset_ticket){rset_info(local->log).repairs,
                                          rset_last_index(local->log)};
 }
@@ -306,14 +306,14 @@ time_slowest(struct group *group, struct local_set *local, bool is_everywhere,
 
 /* `local` is NULL if the group's copy has ended. */
 static void
-review(struct held_events *held, struct group *group, const struct sets *sets,
+review(struct drop_events *drops, struct group *group, const struct sets *sets,
        struct local_set *local, int64_t now_ms)
 {
-    bool leads = local != NULL && rset_held_tenure(local->log) == group->tenure;
+    bool leads = local != NULL && rset_own_tenure(local->log) == group->tenure;
     bool is_everywhere, is_hidden;
 
-    if (leads && group->ticket.index == 0) take_ticket(held, group, local);
-    review_claim(held, group, sets, leads);
+    if (leads && group->ticket.index == 0) take_ticket(drops, group, local);
+    review_claim(drops, group, sets, leads);
     group->is_committed |=
         has_copies(group, local, 0) || (leads && acts_alone(local));
     is_everywhere =
@@ -327,7 +327,7 @@ review(struct held_events *held, struct group *group, const struct sets *sets,
         end_events(group, group->is_committed);
     if (!is_hidden) return;
     if (group->invalidations.used > 0)
-        (void)hub_send(held->hub, buf_bytes(&group->invalidations),
+        (void)hub_send(drops->hub, buf_bytes(&group->invalidations),
                        (struct hub_route){.types = ITEM_BIT(ITEM_INVALIDATE)});
     group->invalidations.used = 0;
     if (group->place == NULL && !group->is_timing && !group->overstates)
@@ -335,24 +335,24 @@ review(struct held_events *held, struct group *group, const struct sets *sets,
 }
 
 bool
-held_events_exist(const struct held_events *held)
+drop_events_exist(const struct drop_events *drops)
 {
-    return atomic_load_explicit(&held->has_any, memory_order_relaxed);
+    return atomic_load_explicit(&drops->has_any, memory_order_relaxed);
 }
 
 /* Each tick counts as progress, so `hidden_ms` needs no timer. */
 void
-held_events_turn(struct held_events *held, struct sets *sets,
+drop_events_turn(struct drop_events *drops, struct sets *sets,
                  struct sets_time time, int64_t skew_ms)
 {
-    struct chain *link, *next;
+    struct dlist *link, *next;
     bool lacks_ticket = false;
 
-    if (!held->lacks_ticket && held->progress == sets_status(sets)->progress)
+    if (!drops->lacks_ticket && drops->progress == sets_status(sets)->progress)
         return;
     sets_enter(sets, time);
-    held->progress = sets_status(sets)->progress;
-    CHAIN_FOR_SAFE(link, next, &held->groups) {
+    drops->progress = sets_status(sets)->progress;
+    DLIST_FOR_SAFE(link, next, &drops->groups) {
         struct group *group = GROUP_OF(link);
         struct local_set *local = sets_find(sets, group->set);
 
@@ -363,11 +363,11 @@ held_events_turn(struct held_events *held, struct sets *sets,
         }
         if (group->hidden_ms == 0)
             group->hidden_ms = sets->time.now_ms + skew_ms + 1;
-        review(held, group, sets,
+        review(drops, group, sets,
                local != NULL && local->run == group->run ? local : NULL,
                time.now_ms);
     }
-    held->lacks_ticket = lacks_ticket;
-    held->has_any = !chain_is_empty(&held->groups);
+    drops->lacks_ticket = lacks_ticket;
+    drops->has_any = !dlist_is_empty(&drops->groups);
     sets_leave(sets);
 }

@@ -1,5 +1,5 @@
 /*
- * held_writes.h - keep commands behind the provisional writes of an outage.
+ * peer_writes.h - keep commands behind the provisional writes of an outage.
  *
  * A new primary lacks those writes until their holders have delivered them.
  * Meanwhile it would serve old values, and writes that build on those would
@@ -18,25 +18,25 @@
  * The marks count in sets->own_writes, so a healthy ring pays no further test.
  * The lock must be held.
  */
-#ifndef CLUSTER_REPLICATION_HOST_FORKS_HELD_WRITES_H
-#define CLUSTER_REPLICATION_HOST_FORKS_HELD_WRITES_H
+#ifndef CLUSTER_REPLICATION_HOST_FORKS_PEER_WRITES_H
+#define CLUSTER_REPLICATION_HOST_FORKS_PEER_WRITES_H
 
 #include "cluster/replication/host/state.h"
 
-void held_writes_deinit(struct sets *sets);
+void peer_writes_deinit(struct sets *sets);
 /* Update this node's items of the announcement. Call it in each turn. */
-void held_writes_survey(struct sets *sets);
+void peer_writes_survey(struct sets *sets);
 /* Return true if some primary may lack a provisional write of this node. */
-bool held_writes_are_undelivered(const struct sets *sets);
+bool peer_writes_are_undelivered(const struct sets *sets);
 /* Update the marks, after the directory has changed or some time has passed. */
-void held_writes_follow(struct sets *sets);
+void peer_writes_follow(struct sets *sets);
 /* Return true if a command must wait for the slot, and ask for it. */
-bool held_writes_are_awaited(struct sets *sets, uint32_t slot);
+bool peer_writes_are_awaited(struct sets *sets, uint32_t slot);
 /* The same for a command that reads all slots. It asks for a few at a time. */
-bool held_writes_any_are_awaited(struct sets *sets);
+bool peer_writes_any_are_awaited(struct sets *sets);
 /* Take CELLS_HURRIED. */
-void held_writes_answer(struct sets *sets, uint16_t node,
+void peer_writes_answer(struct sets *sets, uint16_t node,
                         const struct cells_message *answer);
-void held_writes_tick(struct sets *sets);
+void peer_writes_tick(struct sets *sets);
 
 #endif

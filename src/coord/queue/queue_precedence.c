@@ -1,14 +1,14 @@
 /*
  * A DEL may release a lock, so it follows everything else. If its key is stored
- * again, it only replaces data. Its rank is then lowered, or a pipeline of such
- * pairs would run one at a time. A rank is never raised.
+ * again, it only replaces data. Its precedence is then lowered, or a pipeline
+ * of such pairs would run one at a time. A precedence is never raised.
  *
  * Deletions and scripts cannot all follow each other, for the same reason. Two
  * kinds do. One names a key that this worker has seen in a SET NX, as on a
  * shared connection. The other is its queue's latest, as in a pipeline whose
  * lock was taken elsewhere. Up to three also keep their full order.
  */
-#include "coord/queue/ranking.h"
+#include "coord/queue/queue_precedence.h"
 
 #include "base/hash.h"
 
@@ -20,25 +20,25 @@ static bool
 stores_data(const struct cmd_spec *spec, const struct bytes *args,
             uint32_t count)
 {
-    enum rank rank = rank_of(spec, args, count);
+    enum precedence precedence = precedence_of(spec, args, count);
 
-    return rank >= RANK_DATA && rank <= RANK_PUSH &&
+    return precedence >= PRECEDENCE_DATA && precedence <= PRECEDENCE_PUSH &&
            (write_class_of(spec, args, count) != WRITE_CONDITIONAL ||
             (strcmp(spec->group, "string") != 0 &&
              strcmp(spec->name, "hsetnx") != 0));
 }
 
 static void
-lower_rank(struct queue_item *del)
+lower_precedence(struct queue_item *del)
 {
     struct client_queue *queue = del->queue;
 
-    if (--queue->ranked[del->rank] == 0)
-        queue->ranks &= (uint8_t) ~(1 << del->rank);
-    queue->ranked[RANK_DATA]++;
-    queue->ranks |= 1 << RANK_DATA;
-    del->rank = RANK_DATA;
-    del->follows &= rank_follows(RANK_DATA);
+    if (--queue->by_precedence[del->precedence] == 0)
+        queue->precedences &= (uint8_t) ~(1 << del->precedence);
+    queue->by_precedence[PRECEDENCE_DATA]++;
+    queue->precedences |= 1 << PRECEDENCE_DATA;
+    del->precedence = PRECEDENCE_DATA;
+    del->follows &= precedence_follows(PRECEDENCE_DATA);
 }
 
 /* Return true if the item has the key, or may have it. */
@@ -53,9 +53,9 @@ mark_rewritten(struct queue_item *item, uint64_t hash)
             has_key = item->keys[i].is_rewritten = true;
         has_all &= item->keys[i].is_rewritten;
     }
-    if (has_all && item->rank == RANK_UNLOCK &&
+    if (has_all && item->precedence == PRECEDENCE_UNLOCK &&
         !(item->spec->flags & CMD_NESTS))
-        lower_rank(item);
+        lower_precedence(item);
     return has_key;
 }
 
@@ -96,12 +96,13 @@ note_transaction(const struct queue_item *item, const struct cmd_call *call)
 
 /* BITOP and the like only read their further keys. */
 void
-ranking_note_rewrites(struct queue_item *item, const struct cmd_call *call)
+queue_precedence_note_rewrites(struct queue_item *item,
+                               const struct cmd_call *call)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (call->spec->rank == RANK_EXEC) {
+    if (call->spec->precedence == PRECEDENCE_EXEC) {
         note_transaction(item, call);
     } else if (stores_data(call->spec, call->args, call->arg_count) &&
                (count == 1 || item->spec->route == CMD_ROUTE_SPLIT)) {
@@ -130,7 +131,7 @@ find_lock(const struct coord *coord, uint64_t hash)
 
 /* A row drops the lock that was taken least recently. */
 void
-ranking_note_lock(struct coord *coord, const struct queue_item *item)
+queue_precedence_note_lock(struct coord *coord, const struct queue_item *item)
 {
     uint64_t hash = item->keys->hash;
     uint32_t *row;
@@ -146,7 +147,8 @@ ranking_note_lock(struct coord *coord, const struct queue_item *item)
 
 /* Return true if the transaction only deletes, and names a known lock. */
 bool
-ranking_is_release(const struct coord *coord, const struct cmd_call *exec)
+queue_precedence_is_release(const struct coord *coord,
+                            const struct cmd_call *exec)
 {
     struct named_command command;
     struct packed_reader reader;
@@ -156,7 +158,7 @@ ranking_is_release(const struct coord *coord, const struct cmd_call *exec)
         has_lock |= find_lock(coord, exec->keys[i].hash) < LOCK_WAYS;
     if (!has_lock || !packed_open(&reader, exec)) return false;
     while (packed_next_command(&reader, &command)) {
-        if (command.spec->rank != RANK_UNLOCK ||
+        if (command.spec->precedence != PRECEDENCE_UNLOCK ||
             (command.spec->flags & CMD_NESTS))
             return false;
     }
@@ -164,43 +166,45 @@ ranking_is_release(const struct coord *coord, const struct cmd_call *exec)
 }
 
 uint8_t
-ranking_place_unlock(struct coord *coord, struct queue_item *item,
-                     const struct cmd_call *call)
+queue_precedence_place_unlock(struct coord *coord, struct queue_item *item,
+                              const struct cmd_call *call)
 {
     struct client_queue *queue = item->queue;
-    bool are_many =
-        queue->ranked[RANK_UNLOCK] + queue->ranked[RANK_RELEASE] > 2;
+    bool are_many = queue->by_precedence[PRECEDENCE_UNLOCK] +
+                        queue->by_precedence[PRECEDENCE_RELEASE] >
+                    2;
 
     for (uint32_t i = 0; coord->items.locks && i < item->key_count; i++) {
         if (find_lock(coord, item->keys[i].hash) < LOCK_WAYS)
-            item->rank = RANK_RELEASE;
+            item->precedence = PRECEDENCE_RELEASE;
     }
     /* Calls of one script in a row, as of a rate limiter, overlap. */
     if (item->spec->flags & CMD_NESTS) {
         uint64_t script = hash_plain(call->args[1]);
 
-        if (script == queue->last_script && item->rank != RANK_RELEASE)
-            return rank_follows(RANK_UNLOCK);
+        if (script == queue->last_script &&
+            item->precedence != PRECEDENCE_RELEASE)
+            return precedence_follows(PRECEDENCE_UNLOCK);
         queue->last_script = script;
     }
     for (size_t i = 0; are_many && i < ARRAY_LEN(queue->unlocks); i++) {
         struct queue_item *previous = queue->unlocks[i];
 
         if (previous == NULL) continue;
-        previous->follows &= rank_follows(previous->rank);
-        if (previous->state == QUEUE_WAITING && queue->held != NULL)
-            queue_item_wake(coord, queue->held);
+        previous->follows &= precedence_follows(previous->precedence);
+        if (previous->state == QUEUE_WAITING && queue->waiting != NULL)
+            queue_item_wake(coord, queue->waiting);
     }
     queue->unlocks[1] = queue->unlocks[0];
     queue->unlocks[0] = item;
-    return RANK_ALL;
+    return PRECEDENCE_ALL;
 }
 
 bool
-ranking_claim_extra(const struct queue_item *item)
+queue_precedence_claim_extra(const struct queue_item *item)
 {
     struct client_queue *queue = item->queue;
-    uint64_t *matched = &queue->matched[item->rank];
+    uint64_t *matched = &queue->matched[item->precedence];
 
     *matched = max_u64(*matched, queue->released) + 1;
     return *matched <= queue->admitted;

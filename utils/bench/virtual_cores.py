@@ -36,17 +36,22 @@ class Load(NamedTuple):
 
 
 GET, SET = "GET KEY", "SET KEY VALUE"
+MGET = "MGET KEY" + " OTHER" * 19
 LOADS = {
     "get": Load("GET, pipeline 16", 1, 16, {"read": GET}),
     "get256": Load("GET, pipeline 256", 1, 256, {"read": GET}),
     "get1": Load("Lone GET", 1, 1, {"read": GET}),
-    "mget": Load("MGET of 20", 20, 1, {"read": "MGET KEY" + " OTHER" * 19}),
+    "mget": Load("MGET of 20", 20, 1, {"read": MGET}),
     "mset": Load("MSET of 5", 5, 1,
                  {"command": "MSET KEY VALUE" + " OTHER VALUE" * 4}),
     "hot": Load("GET, half on one key", 1, 16, {"read": GET, "hot": 50}),
     "mix": Load("Lone, 90 % GET", 1, 1, {"read": f"9 {GET}", "command": SET}),
     "mix16": Load("90 % GET, pipeline 16", 1, 16,
                   {"read": f"9 {GET}", "command": SET}),
+    "zipf": Load("Zipf, 90 % GET, pipeline 16", 1, 16,
+                 {"read": f"9 {GET}", "command": SET, "order": "zipf"}),
+    "zipf-mget": Load("Zipf, 90 % MGET of 20", 18, 1,
+                      {"read": f"9 {MGET}", "command": SET, "order": "zipf"}),
     "multi": Load("MULTI of five SETs", 5, 1, {
         "command": "MULTI ; " + "SET OTHER VALUE ; " * 5 + "EXEC"}),
     "set": Load("SET, pipeline 16", 1, 16, {"command": SET}),

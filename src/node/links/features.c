@@ -47,13 +47,15 @@ static bool
 read_pause(struct worker *worker, uint64_t *left_ms)
 {
     struct ring_pause *pause = pause_of(worker);
-    int64_t now_ms = worker_env(worker)->now_ms;
+    int64_t now_ms = worker_env(worker)->now_ms, until_ms;
     bool is_known;
 
     lock_take(&pause->lock);
     is_known = pause->state != PAUSE_UNKNOWN;
-    *left_ms =
-        pause->until_ms > now_ms ? (uint64_t)(pause->until_ms - now_ms) : 0;
+    /* An UNPAUSE of only this node does not pass through the ring's view. */
+    until_ms = atomic_load(&worker_shared(worker)->pause_until_ms);
+    if (pause->until_ms < until_ms) until_ms = pause->until_ms;
+    *left_ms = until_ms > now_ms ? (uint64_t)(until_ms - now_ms) : 0;
     lock_drop(&pause->lock);
     return is_known && cmd_has_level(worker_shared(worker), FEATURE_LEVEL_13);
 }

@@ -340,6 +340,7 @@ set_user(const struct cmd_call *call, struct buf *change)
         old != NULL ? changes_view(shared, old) : rules_new_user(name, options);
     struct rules_error error;
 
+    options.is_repeated = call->client == NULL;
     /* Two users of one name differ even if made in the same millisecond. */
     user->birth = call->env->wall_us + atomic_load(&shared->users.generation);
     if (rules_apply(user, call->args + 3, call->arg_count - 3, options,

@@ -323,7 +323,7 @@ is_hash(struct bytes text)
 
 /* ">password", "<password", "#hash" or "!hash" */
 static const char *
-change_password(struct user *user, struct bytes rule)
+change_password(struct user *user, struct bytes rule, bool may_be_gone)
 {
     char digits[USER_HASH_BYTES], verb = rule.data[0];
     struct bytes hash = user_skip(rule, 1);
@@ -336,7 +336,7 @@ change_password(struct user *user, struct bytes rule)
                "only lowercase hexadecimal characters";
     }
     if (verb == '<' || verb == '!') {
-        if (remove_words(&user->hashes, 0, hash)) return NULL;
+        if (remove_words(&user->hashes, 0, hash) || may_be_gone) return NULL;
         return "The password you are trying to remove from the user does not "
                "exist";
     }
@@ -376,7 +376,7 @@ apply_rule(struct user *user, struct bytes rule, struct rules_options options)
     } else if (bytes_is_nocase(rule, "reset")) {
         reset(user, options);
     } else if (memchr("><#!", rule.data[0], 4) != NULL) {
-        return change_password(user, rule);
+        return change_password(user, rule, options.is_repeated);
     } else if (rule.data[0] == '(' && ends_selector(rule)) {
         return add_selector(user, rule, options);
     } else {

@@ -11,6 +11,7 @@ struct rules_options {
     bool grants_channels; /* acl-pubsub-default allchannels */
     /* Skip commands and categories that only another release knows. */
     bool is_lenient;
+    bool is_repeated;  /* so a password to remove may already be gone */
     uint32_t db_count; /* db= accepts these, and all low databases */
 };
 

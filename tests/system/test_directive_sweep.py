@@ -217,6 +217,12 @@ class Sweep:
         assert self.deploy({})
         self.judge("delete", {row: self.old[name]
                               for name, row in by_name.items()})
+        # A deleted line of the whole ring leaves its value in force.
+        kept = {row.name: self.old[row.name] for row in ROWS
+                if row.name in edits and row.scope == "RING"
+                and not self.is_in_force(row, self.old[row.name])}
+        if kept and self.how == "reload":
+            assert self.deploy(kept) and self.deploy({})
         # The others adopt a password a moment later, and so drop it later.
         wait_for(lambda: not self.ring.wait_healthy(), errors=AssertionError)
         wait_for(lambda: not [row.name for row in rows

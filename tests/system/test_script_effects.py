@@ -274,8 +274,10 @@ def test_a_long_loop_of_scan_and_del_keeps_other_clients_out(start_node):
             return "BUSY" in str(error)
 
     wait_for(is_busy, "the hold")
-    assert client.script_kill()
-    with pytest.raises(redis.ResponseError, match="killed"):
+    with pytest.raises(redis.ResponseError, match="UNKILLABLE"):
+        client.script_kill()
+    assert client.config_set("script-time-limit", 1)
+    with pytest.raises(redis.ResponseError, match="writes remain"):
         runner.read_response()
     assert client.set("other", 1)
 

@@ -12,6 +12,7 @@
 #include "coord/route.h"
 #include "coord/scatter/divide.h"
 #include "coord/series/series.h"
+#include "coord/windows/join.h"
 #include "redis/command/clock.h"
 #include "redis/pubsub/hub.h"
 
@@ -181,6 +182,7 @@ send_part(const struct sending *sending, struct cmd_call *call, uint32_t at,
 
     if (group == GROUP_OF_NODE(coord_self(coord))) {
         if (read_here(sending, call, at)) return;
+        window_note_held_read(coord, &call->key);
     } else if (group != set &&
                (link = read_choice_of(coord, set, call->key.slot)->link) !=
                    NULL) {

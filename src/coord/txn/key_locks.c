@@ -133,13 +133,18 @@ set_locks_is_all_claimed(const struct coord *coord,
 /* ---- Waiting ---- */
 
 void
-set_locks_await(struct coord *coord, struct op *op)
+set_locks_await(struct coord *coord, struct op *op, uint64_t hold)
 {
+    bool is_listed = op->passage.awaited != 0;
+
     waits_stop_timeout(op, WAIT_KEY, coord_now(coord));
     coord->ordered.sets->ledgers.waiting_workers |= UINT64_C(1)
                                                     << coord->env->worker;
-    if (coord->lock_waiters.used < WAITERS_MAX * sizeof(op->id))
+    if (!is_listed) {
+        if (coord->lock_waiters.used >= WAITERS_MAX * sizeof(op->id)) return;
         buf_must_add(&coord->lock_waiters, &op->id, sizeof(op->id));
+    }
+    op->passage.awaited = hold;
 }
 
 void
@@ -161,19 +166,46 @@ set_locks_are_due(const struct coord *coord)
             1);
 }
 
+/* A hot key has many holds and waiters, and each end of a hold wakes all. */
+static bool
+still_waits(const struct sets *sets, const struct op *op)
+{
+    const struct local_set *local =
+        op->passage.awaited != 0 ? sets_find(sets, op->set.id) : NULL;
+    const struct ledger_record *hold =
+        local != NULL ? ledger_find(&local->ledger, op->passage.awaited) : NULL;
+
+    return hold != NULL && hold->unordered <= op->passage.found;
+}
+
 void
 set_locks_retry(struct coord *coord)
 {
-    const uint64_t *ids = (const void *)coord->lock_waiters.data;
+    struct sets *sets = coord->ordered.sets;
+    uint64_t *ids = (void *)coord->lock_waiters.data;
+    uint64_t worker = UINT64_C(1) << coord->env->worker;
+    size_t kept = 0;
 
-    coord->ordered.sets->ledgers.woken_workers &=
-        ~(UINT64_C(1) << coord->env->worker);
+    waiting_lock(coord);
+    sets->ledgers.woken_workers &= ~worker;
     for (size_t i = 0; i < coord->lock_waiters.used / sizeof(*ids); i++) {
         struct op *op = op_find(coord, ids[i]);
 
-        if (op != NULL && op->step == STEP_RETRY) op_set_timer(coord, op, 0);
+        if (op == NULL) continue;
+        if (op->step == STEP_RETRY && still_waits(sets, op)) {
+            ids[kept++] = ids[i];
+            continue;
+        }
+        op->passage.awaited = 0;
+        if (op->step == STEP_RETRY) op_set_timer(coord, op, 0);
     }
-    buf_deinit(&coord->lock_waiters);
+    coord->lock_waiters.used = kept * sizeof(*ids);
+    if (kept > 0) {
+        sets->ledgers.waiting_workers |= worker;
+    } else {
+        buf_deinit(&coord->lock_waiters);
+    }
+    sets_leave(sets);
 }
 
 /* Short commits wait only for older ones, and no other transaction waits for a
@@ -216,7 +248,7 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
         return true;
     }
     op_mark(op, OP_MAY_PARK);
-    if (holder != NULL) set_locks_await(coord, op);
+    if (holder != NULL) set_locks_await(coord, op, 0);
     return false;
 }
 
@@ -262,7 +294,7 @@ set_locks_has_stuck_lock(const struct coord *coord)
 /* A branch must not wait, because it may hold what the other one needs. */
 static bool
 refuse(struct coord *coord, struct op *op, struct cmd_call *call,
-       const struct ledger_record *holder)
+       const struct ledger_record *holder, uint64_t awaited)
 {
     if (holder == NULL) return false;
     if (call->lease_owner != 0 ||
@@ -279,7 +311,7 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {
-        set_locks_await(coord, op);
+        set_locks_await(coord, op, awaited);
         return false;
     }
     return true;
@@ -290,13 +322,15 @@ set_locks_refuse(struct coord *coord, struct op *op, struct local_set *local,
                  struct cmd_call *call)
 {
     const struct ledger_record *holder = set_locks_holder(local, call);
+    uint64_t youngest = 0;
 
     if (holder == NULL && local != NULL &&
         call->lease_owner != LEASE_OVERRIDE &&
-        (holder = passage_obstacle(coord, op, local, call)) != NULL &&
+        (holder = passage_obstacle(coord, op, local, call, &youngest)) !=
+            NULL &&
         !passage_wait(coord, op, local, call, holder))
         claim(coord, holder, call);
-    if (!refuse(coord, op, call, holder)) return false;
+    if (!refuse(coord, op, call, holder, youngest)) return false;
     if (op->passage.tenure != 0) set_locks_leave(coord, op, local);
     return true;
 }
@@ -339,7 +373,7 @@ set_locks_refuse_stage(struct coord *coord, struct op *op,
         if (hold != NULL && rset_outage(local->log).acting == RSET_NO_OWNER)
             oldest = older(oldest, hold->record);
     }
-    is_refused = refuse(coord, op, call, oldest);
+    is_refused = refuse(coord, op, call, oldest, 0);
     sets_leave(sets);
     return is_refused;
 }

@@ -43,8 +43,8 @@ bool set_locks_refuse(struct coord *coord, struct op *op,
 /* The op has executed after it had met holds. */
 void set_locks_leave(struct coord *coord, struct op *op,
                      struct local_set *local);
-/* Have the op try again when a prepare or hold ends. */
-void set_locks_await(struct coord *coord, struct op *op);
+/* Have the op try again when that hold ends, or with 0, any prepare or hold. */
+void set_locks_await(struct coord *coord, struct op *op, uint64_t hold);
 /* As set_locks_refuse(), for PREPARE or DECIDE of a short commit, which may
  * also have met a lease. */
 bool set_locks_refuse_short(struct coord *coord, struct op *op,

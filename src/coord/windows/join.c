@@ -39,14 +39,28 @@ may_join(const struct coord *coord, const struct queue_item *item)
             item->kind.quorum.r <= coord->view->write_quorum);
 }
 
+void
+window_note_held_read(struct coord *coord, const struct store_key *key)
+{
+    enum { FAVOURED = 16 };
+
+    if (ledger_may_hold(&coord->ordered.sets->ledgers, key->hash, false))
+        coord->windows.favoured = FAVOURED;
+}
+
 bool
-window_is_worthwhile(const struct coord *coord, const struct queue_item *item)
+window_is_worthwhile(struct coord *coord, const struct queue_item *item)
 {
     const struct queue_item *first = item;
     uint32_t delays = 0, run = 0, looked = 0;
     uint64_t set = item->kind.set;
 
     if (item->queue->has_hot_reads || item->is_bundled) return true;
+    if (UNLIKELY(coord->windows.favoured > 0) && item->next != NULL &&
+        item->next->next != NULL && item->kind.quorum.scope != SCOPE_LOCAL) {
+        coord->windows.favoured--;
+        return true;
+    }
     if (item->serial > item->queue->last_write) return false;
     for (; item != NULL && looked++ < LOOK_AHEAD; item = item->next) {
         uint64_t own;

@@ -27,10 +27,13 @@ window_lacks_quorum(const struct coord *coord, uint32_t slot)
            window_is_in_outage(coord, slot);
 }
 
+/* A read could not run here. If a window holds its key, this worker's next few
+ * pipelines go in windows: outside one, each hot key would wait for another. So
+ * their share follows the share of pipelines that meet holds. */
+void window_note_held_read(struct coord *coord, const struct store_key *key);
 /* Return true if a chain's waiting items from this one on would take longer set
  * by set. Its kind has its set. */
-bool window_is_worthwhile(const struct coord *coord,
-                          const struct queue_item *item);
+bool window_is_worthwhile(struct coord *coord, const struct queue_item *item);
 /* Send a waiting item in an unsent window, or return false. The earlier items
  * of a chain are answered, ordered or in that same window. */
 bool window_join(struct coord *coord, struct queue_item *item);

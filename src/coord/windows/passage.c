@@ -6,12 +6,14 @@
 #include "cluster/replication/host/transactions.h"
 #include "coord/quorum.h"
 #include "coord/windows/access.h"
-#include "coord/windows/recovery.h"
 #include "storage/store/replicate.h"
 
 /* A waiting request renews its place at each attempt. No rule depends on this
  * time: one that has lost its place waits for all holds again. */
 enum { PLACE_MS = 100 };
+/* A younger hold is simply waited for, which saves looking up its orderer. */
+enum { STUCK_MS = 50 };
+enum { LATE_MS = 5 }; /* beyond twice a hold's usual time */
 
 static inline bool
 conflicts(const struct ledger_lock *lock, const struct cmd_call *call)
@@ -124,8 +126,8 @@ is_passable_in_outage(const struct coord *coord, const struct op *op,
 {
     struct impact_quorums needs;
 
-    if (op_is_batch(op) || op_is_branch(op) ||
-        !lacks_quorum(coord, ledger_set_at(&hold->note, 0)))
+    if (coord_now(coord) - hold->since_ms < STUCK_MS || op_is_batch(op) ||
+        op_is_branch(op) || !lacks_quorum(coord, ledger_set_at(&hold->note, 0)))
         return false;
     needs = quorum_needs(coord, call);
     return !needs.is_strict && !needs.is_per_datacenter &&
@@ -151,14 +153,18 @@ is_independent(const struct coord *coord, const struct local_set *local,
            lacks_quorum(coord, local->set->id);
 }
 
+struct obstacles {
+    const struct ledger_record *oldest, *youngest;
+};
+
 /* With `exec`, note what passing means for the execution. */
-static const struct ledger_record *
-find_obstacle(const struct coord *coord, const struct op *op,
-              const struct local_set *local, const struct cmd_call *call,
-              struct execution *exec)
+static struct obstacles
+find_obstacles(const struct coord *coord, const struct op *op,
+               const struct local_set *local, const struct cmd_call *call,
+               struct execution *exec)
 {
     struct standing standing = standing_of(op, local, call);
-    const struct ledger_record *oldest = NULL;
+    struct obstacles found = {0};
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
@@ -178,26 +184,61 @@ find_obstacle(const struct coord *coord, const struct op *op,
                                       exec != NULL ? &keys[i] : NULL)) {
                 if (exec != NULL) exec->is_after_holds = true;
             } else {
-                oldest = older(oldest, hold);
+                found.oldest = older(found.oldest, hold);
+                if (found.youngest == NULL ||
+                    hold->serial > found.youngest->serial)
+                    found.youngest = hold;
             }
             if (exec != NULL) exec->has_passed = true;
         }
     }
-    return oldest;
+    return found;
 }
 
 const struct ledger_record *
 passage_obstacle(const struct coord *coord, const struct op *op,
-                 const struct local_set *local, const struct cmd_call *call)
+                 const struct local_set *local, const struct cmd_call *call,
+                 uint64_t *youngest)
 {
-    return find_obstacle(coord, op, local, call, NULL);
+    struct obstacles found = find_obstacles(coord, op, local, call, NULL);
+
+    if (found.youngest != NULL) *youngest = found.youngest->note.transaction;
+    return found.oldest;
 }
 
 bool
 passage_allows(struct execution *exec, const struct cmd_call *call)
 {
-    return find_obstacle(exec->coord, exec->op, exec->local, call, exec) ==
-           NULL;
+    return find_obstacles(exec->coord, exec->op, exec->local, call, exec)
+               .oldest == NULL;
+}
+
+/* ---- Late pieces ---- */
+
+bool
+passage_is_distant(const struct coord *coord, const struct window_head *piece)
+{
+    const struct ring_view *view = coord->view;
+
+    return ring_view_dc(view, piece->origin.session >> 8) !=
+           ring_view_dc(view, view->self);
+}
+
+/* The RUN of a distant coordinator is a round trip of the WAN away. */
+void
+passage_hasten(struct coord *coord, const struct local_set *local,
+               struct ledger_record *piece, uint64_t since)
+{
+    struct window_head head;
+
+    if (piece->note.kind != LEDGER_PIECE || piece->is_awaited ||
+        piece->asked > since || !window_head_read(piece->note.head, &head) ||
+        (!passage_is_distant(coord, &head) &&
+         coord_now(coord) - piece->since_ms <
+             LATE_MS + 2 * local->windows.held_us / 1000))
+        return;
+    piece->is_awaited = true;
+    coord->windows.sweep_ms = 0;
 }
 
 /* ---- Places ---- */
@@ -293,13 +334,14 @@ passage_wait(struct coord *coord, struct op *op, struct local_set *local,
     if (passage->tenure != tenure ||
         (passage->place != 0 &&
          ledger_find(&local->ledger, passage->place) == NULL))
-        *passage = (struct passage){tenure, local->sets->ledgers.serial, 0};
+        *passage = (struct passage){tenure, local->sets->ledgers.serial, 0,
+                                    passage->awaited};
     if (passage->place == 0) take_place(coord, op, local, call);
     place = passage->place != 0 ? ledger_find(&local->ledger, passage->place)
                                 : NULL;
-    window_recovery_await(
-        coord, local, ledger_find(&local->ledger, obstacle->note.transaction),
-        place != NULL ? place->serial : passage->found);
+    passage_hasten(coord, local,
+                   ledger_find(&local->ledger, obstacle->note.transaction),
+                   place != NULL ? place->serial : passage->found);
     if (place == NULL) return obstacle->serial <= passage->found;
     place->resolve_ms = coord_now(coord) + PLACE_MS;
     return obstacle->serial < place->serial;

@@ -16,11 +16,13 @@
 /* Return the oldest hold that conflicts with a located call, or NULL. */
 const struct ledger_record *passage_conflict(const struct local_set *local,
                                              const struct cmd_call *call);
-/* The same without the holds that the op may pass. */
+/* The same without the holds that the op may pass. If there is one, also give
+ * the id of the youngest. */
 const struct ledger_record *passage_obstacle(const struct coord *coord,
                                              const struct op *op,
                                              const struct local_set *local,
-                                             const struct cmd_call *call);
+                                             const struct cmd_call *call,
+                                             uint64_t *youngest);
 /* Return true if the call may execute now. Its slots are locked. */
 bool passage_allows(struct execution *exec, const struct cmd_call *call);
 
@@ -29,6 +31,13 @@ bool passage_allows(struct execution *exec, const struct cmd_call *call);
 bool passage_wait(struct coord *coord, struct op *op, struct local_set *local,
                   const struct cmd_call *call,
                   const struct ledger_record *obstacle);
+/* Something has waited for this hold since the ledger's serial was `since`. If
+ * the hold may last long, have recovery.h ask for its order now. */
+void passage_hasten(struct coord *coord, const struct local_set *local,
+                    struct ledger_record *piece, uint64_t since);
+/* Return true if the piece's coordinator is in another data centre. */
+bool passage_is_distant(const struct coord *coord,
+                        const struct window_head *piece);
 /* The op has executed, and has a place. `local` may be NULL. */
 void passage_leave(struct op *op, struct local_set *local);
 /* Remove a place. The primary may write. */

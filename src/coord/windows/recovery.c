@@ -13,33 +13,7 @@
 #include "coord/windows/passage.h"
 #include "coord/windows/request.h"
 
-enum { SWEEP_MS = 20, LATE_MS = 5, PATIENCE_MS = 50, AGAIN_MS = 100 };
-
-static bool
-is_distant(const struct coord *coord, const struct window_head *piece)
-{
-    const struct ring_view *view = coord->view;
-
-    return ring_view_dc(view, piece->origin.session >> 8) !=
-           ring_view_dc(view, view->self);
-}
-
-/* The RUN of a distant coordinator is a round trip of the WAN away. */
-void
-window_recovery_await(struct coord *coord, const struct local_set *local,
-                      struct ledger_record *piece, uint64_t since)
-{
-    struct window_head head;
-
-    if (piece->note.kind != LEDGER_PIECE || piece->is_awaited ||
-        piece->asked > since || !window_head_read(piece->note.head, &head) ||
-        (!is_distant(coord, &head) &&
-         coord_now(coord) - piece->since_ms <
-             LATE_MS + 2 * local->windows.held_us / 1000))
-        return;
-    piece->is_awaited = true;
-    coord->windows.sweep_ms = 0;
-}
+enum { SWEEP_MS = 20, PATIENCE_MS = 50, AGAIN_MS = 100 };
 
 static int64_t
 patience_ms(struct coord *coord, const struct local_set *local,
@@ -48,7 +22,8 @@ patience_ms(struct coord *coord, const struct local_set *local,
     int64_t more_ms = 4 * local->windows.held_us / 1000;
 
     if (more_ms > coord->timeout_ms) more_ms = coord->timeout_ms;
-    if (is_distant(coord, piece)) more_ms += 3 * coord_link_farthest_ms(coord);
+    if (passage_is_distant(coord, piece))
+        more_ms += 3 * coord_link_farthest_ms(coord);
     return PATIENCE_MS + more_ms;
 }
 

@@ -16,10 +16,6 @@ window_recovery_deadline_ms(const struct coord *coord)
                : INT64_MAX;
 }
 
-/* Something has waited for this hold since the ledger's serial was `since`. If
- * the hold may last long, ask for its order now. Needs the sets' lock. */
-void window_recovery_await(struct coord *coord, const struct local_set *local,
-                           struct ledger_record *piece, uint64_t since);
 void window_recovery_turn(struct coord *coord);
 
 #endif

@@ -8,7 +8,6 @@
 #include "coord/windows/check.h"
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
-#include "coord/windows/recovery.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -375,15 +374,15 @@ run_execute(struct execution *exec, const struct cmd_call *request,
         return;
     }
     if (piece->is_running) {
-        set_locks_await(exec->coord, exec->op);
+        set_locks_await(exec->coord, exec->op, 0);
         return;
     }
     if (previous != NULL && is_sound) {
         struct passage *passage = &exec->op->passage;
 
         if (passage->found == 0) passage->found = local->sets->ledgers.serial;
-        window_recovery_await(exec->coord, local, previous, passage->found);
-        set_locks_await(exec->coord, exec->op);
+        passage_hasten(exec->coord, local, previous, passage->found);
+        set_locks_await(exec->coord, exec->op, 0);
         return;
     }
     notes->used = 0;

@@ -13,6 +13,8 @@ struct passage {
     uint64_t tenure; /* in which it met them; 0: it has not */
     uint64_t found;  /* the serial of the ledger's youngest record then */
     uint64_t place;  /* the id of its own record, or 0 */
+    /* While it is among the waiters for locks: a hold that must end first. */
+    uint64_t awaited;
 };
 
 struct windows {
@@ -22,6 +24,7 @@ struct windows {
     uint64_t serial;
     size_t sent_bytes; /* of the pieces that are under way */
     uint32_t pacing;   /* sent windows that a new one waits for */
+    uint32_t favoured; /* pipelines: see window_note_held_read() */
     int64_t hold_us;   /* how long HOLD takes, on average */
     int64_t due_ms;    /* when some window has a step to take */
 

@@ -44,7 +44,7 @@ static bool
 evict_entry(struct store *store, struct compaction *compaction,
             struct found *found, uint32_t slot)
 {
-    if (!candidates_update(store, slot, found->place)) return false;
+    if (!candidates_may_evict(store, slot, found->place)) return false;
     if (compaction->is_surveying) {
         struct store_key key =
             lookup_key_of(store, slot, place_object(found->place));

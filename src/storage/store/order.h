@@ -8,6 +8,7 @@
 #define STORAGE_STORE_ORDER_H
 
 #include "base/lock_order.h"
+#include "storage/store/lookup.h"
 #include "storage/store/state.h"
 
 static inline const struct store_order *
@@ -86,6 +87,15 @@ order_delays_expiry(const struct store *store, uint64_t hash)
 
     return order != NULL && order->delays_expiry != NULL &&
            order->delays_expiry(order->self, hash);
+}
+
+/* Only this entry may tell a stuck piece that a sloppy write has passed it. */
+static inline bool
+order_needs_entry(const struct store *store, const struct object *object)
+{
+    return order_of_store(store) != NULL &&
+           UNLIKELY(stamp_is_provisional(object_newest(object))) &&
+           order_delays_expiry(store, lookup_object_hash(store, object));
 }
 
 static inline int64_t

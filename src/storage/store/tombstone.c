@@ -77,15 +77,18 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
                 slot, table, {&table->buckets[b], i}, 0, false};
             struct object *object;
             uint64_t newest, hash;
+            bool is_needed;
 
             if (found.place.bucket->entry[i] == 0) continue;
             if (place_heat(found.place) != HEAT_TOMBSTONE) continue;
             object = place_object(found.place);
             newest = object_newest(object).bits;
-            if (newest <= limit) {
+            is_needed = order_needs_entry(store, object);
+            if (newest <= limit && !is_needed) {
                 horizon_note_purged(ring, newest, object_expiry_ms(object),
                                     wall_ms);
-            } else if (!try_shed(store, slot_index(store, slot), object)) {
+            } else if (is_needed ||
+                       !try_shed(store, slot_index(store, slot), object)) {
                 if (newest < ring->walk_least) ring->walk_least = newest;
                 continue;
             }

@@ -7,6 +7,7 @@
  */
 #include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
+#include "storage/store/store.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -311,18 +312,39 @@ CASE(ring_windows, only_a_sloppy_overwrite_passes_a_stuck_piece)
     get_stuck(&scene, "INCR {?}n");
     SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n 5 EX 0"),
          "-ERR invalid expire time in 'set' command\r\n");
-    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-BUSY");
-    REFUSES(scene.sim, scene.b[0], with_b(&scene, "EXPIRE {?}n 99"), "-BUSY");
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-NOQUORUM");
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "EXPIRE {?}n 99"),
+            "-NOQUORUM");
     SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n 1"), "+OK\r\n");
     SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
     SAYS(scene.sim, scene.b[0], "CONFIG SET quorum-mode strict", "+OK\r\n");
     (void)sim_run_for(scene.sim, 200);
-    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-BUSY");
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "-NOQUORUM");
     SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}other 5"), "+OK\r\n");
     cr_assert(strstr(sim_call(scene.sim, scene.b[0], "INFO ring"),
                      "transactions_stuck:1\r") != NULL);
     sim_heal(scene.sim);
     cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+CASE(ring_windows, eviction_does_not_bring_a_stuck_write_back)
+{
+    struct scene scene;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    get_stuck(&scene, "SET {?}n old");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n new"), "+OK\r\n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}other 1"), "+OK\r\n");
+    store_limit(sim_store(scene.sim, scene.b[0]), 1, POLICY_ALLKEYS_LRU);
+    (void)sim_call(scene.sim, scene.b[0], with_b(&scene, "SET {?}more 1"));
+    (void)sim_run_for(scene.sim, 1000);
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}other"), "$-1\r\n");
+    store_limit(sim_store(scene.sim, scene.b[0]), 0, POLICY_ALLKEYS_LRU);
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, 2 * STUCK_MS);
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$3\r\nnew\r\n");
+    sim_free(scene.sim);
 }
 
 /* It gives up on the decision while it can still reach the prepare. */

@@ -3,6 +3,7 @@
 #include "storage/store/collections/collection_view.h"
 #include "storage/store/counts.h"
 #include "storage/store/eviction/policy.h"
+#include "storage/store/order.h"
 
 void
 candidates_mark(struct store *store, uint32_t slot, struct place place,
@@ -27,4 +28,11 @@ candidates_update(struct store *store, uint32_t slot, struct place place)
     if (candidates_are_marked(store))
         candidates_mark(store, slot, place, is_candidate);
     return is_candidate;
+}
+
+bool
+candidates_may_evict(struct store *store, uint32_t slot, struct place place)
+{
+    return candidates_update(store, slot, place) &&
+           !order_needs_entry(store, place_object(place));
 }

@@ -31,6 +31,9 @@ candidates_are_stale(const struct store *store)
 /* Return true if the entry may be evicted now, and correct its mark. The slot
  * must be locked for both. */
 bool candidates_update(struct store *store, uint32_t slot, struct place place);
+/* The same, but false for a candidate that must stay for now. */
+bool candidates_may_evict(struct store *store, uint32_t slot,
+                          struct place place);
 void candidates_mark(struct store *store, uint32_t slot, struct place place,
                      bool is_candidate);
 

@@ -145,7 +145,7 @@ evict_external(struct store *store, struct found *found, int64_t wall_ms)
     struct search search = {.wall_ms = wall_ms, .is_requested = true};
     uint32_t slot = slot_index(store, found->slot);
 
-    if (!candidates_update(store, slot, found->place) ||
+    if (!candidates_may_evict(store, slot, found->place) ||
         !may_evict(store, &search, slot))
         return false;
     evict(store, found, &search);
@@ -473,7 +473,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
             if (is_volatile && !place_has_expiry(found.place)) continue;
             if (!judge(store, search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
-                if (!candidates_update(store, at, found.place)) continue;
+                if (!candidates_may_evict(store, at, found.place)) continue;
                 evict(store, &found, search);
             } else if (!spill(store, &found, search)) {
                 continue;
@@ -564,7 +564,7 @@ evict_victim(struct store *store, struct search *search,
     if (!store_visit_slot(store, victim->slot)) return;
     found = lookup_by_hash(store, victim->slot, victim->hash);
     if (found.place.bucket != NULL && may_evict(store, search, victim->slot) &&
-        candidates_update(store, victim->slot, found.place)) {
+        candidates_may_evict(store, victim->slot, found.place)) {
         evict(store, &found, search);
         search->evicted++;
         slot_shrink_table(store, found.table);

@@ -609,10 +609,10 @@ def test_no_command_misses_a_write_that_is_stuck(start_six):
     for node in frozen:
         node.pause()
     assert client(*mset(keys, "stuck")).startswith("-UNCERTAIN")
-    assert client("GET", keys[0]).startswith("-BUSY")
+    assert client("GET", keys[0]).startswith("-NOQUORUM")
     assert client("SET", keys[0], "new", "EX", 0).startswith("-ERR")
     # This would keep the old value, and the piece would then skip its own.
-    assert client("EXPIRE", keys[0], 1000).startswith("-BUSY")
+    assert client("EXPIRE", keys[0], 1000).startswith("-NOQUORUM")
     assert client("SET", keys[0], "new") == OK
     assert client("EXPIRE", keys[0], 1000) == ":1"
     assert client("GET", keys[0]) == b"new"

@@ -301,7 +301,12 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
         (!ledger_is_hold(&holder->note) &&
          op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1))
         claim(coord, holder, call);
-    if (is_stuck(coord, holder->since_ms)) {
+    if (passage_is_stuck(coord, holder)) {
+        reply_error(
+            call->reply,
+            "NOQUORUM a key is held by a write whose order is at owners "
+            "that cannot be reached; nothing was written");
+    } else if (is_stuck(coord, holder->since_ms)) {
         reply_error(call->reply,
                     lock_id_is_outer(holder->note.transaction)
                         ? ALL_KEYS_BUSY_ERROR

@@ -24,11 +24,11 @@ check_key(const struct ledger *ledger, const struct ledger_lock *own)
 void
 window_check_run(const struct local_set *local,
                  const struct ledger_record *piece,
-                 const struct window_head *run)
+                 const struct window_head *run, int64_t wall_ms)
 {
     ASSERT_RULE(5, ledger_find(&local->ledger, run->previous) == NULL);
     ASSERT_RULE(8, ledger_holder(&local->ledger, FLUSH_LOCK_HASH) == NULL);
-    ASSERT_RULE(12, run->wall_ms >= ledger_piece_ms(&piece->note));
+    ASSERT_RULE(12, wall_ms >= ledger_piece_ms(&piece->note));
     for (size_t i = 0; i < piece->note.keys.size / LEDGER_KEY_BYTES; i++) {
         if (piece->locks[i].record != NULL)
             check_key(&local->ledger, &piece->locks[i]);

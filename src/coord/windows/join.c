@@ -56,6 +56,8 @@ window_is_worthwhile(struct coord *coord, const struct queue_item *item)
     uint64_t set = item->kind.set;
 
     if (item->queue->has_hot_reads || item->is_bundled) return true;
+    /* The writers have stopped, or a pause takes no new holds. */
+    if (coord->ordered.sets->ledgers.holds == 0) coord->windows.favoured = 0;
     if (UNLIKELY(coord->windows.favoured > 0) && item->next != NULL &&
         item->next->next != NULL && item->kind.quorum.scope != SCOPE_LOCAL) {
         coord->windows.favoured--;

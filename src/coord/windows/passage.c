@@ -118,7 +118,14 @@ lacks_quorum(const struct coord *coord, uint64_t set)
            route.is_without_quorum;
 }
 
-/* Nobody knows if such a piece will run. */
+bool
+passage_is_stuck(const struct coord *coord, const struct ledger_record *record)
+{
+    return ledger_is_hold(&record->note) &&
+           coord_now(coord) - record->since_ms >= STUCK_MS &&
+           lacks_quorum(coord, ledger_set_at(&record->note, 0));
+}
+
 static NOINLINE bool
 is_passable_in_outage(const struct coord *coord, const struct op *op,
                       const struct ledger_record *hold,
@@ -126,8 +133,7 @@ is_passable_in_outage(const struct coord *coord, const struct op *op,
 {
     struct impact_quorums needs;
 
-    if (coord_now(coord) - hold->since_ms < STUCK_MS || op_is_batch(op) ||
-        op_is_branch(op) || !lacks_quorum(coord, ledger_set_at(&hold->note, 0)))
+    if (op_is_batch(op) || op_is_branch(op) || !passage_is_stuck(coord, hold))
         return false;
     needs = quorum_needs(coord, call);
     return !needs.is_strict && !needs.is_per_datacenter &&
@@ -144,7 +150,9 @@ is_independent(const struct coord *coord, const struct local_set *local,
 {
     struct window_head head;
 
-    if (key != NULL && window_head_read(lock->record->note.head, &head))
+    /* A wide piece skips nothing, since other pieces leave such stamps too. */
+    if (key != NULL && lock->record->note.copies == 0 &&
+        window_head_read(lock->record->note.head, &head))
         lock->is_overwritten = passage_is_overwritten(
             call->store, key, (struct stamp){head.stamp});
     return lock->access.does == 0 || lock->is_overwritten ||

@@ -43,6 +43,10 @@ void passage_leave(struct op *op, struct local_set *local);
 /* Remove a place. The primary may write. */
 void passage_remove_place(struct local_set *local, uint64_t id);
 
+/* Return true for a hold whose ordering set is known to have no quorum. Nobody
+ * knows if its piece will run. */
+bool passage_is_stuck(const struct coord *coord,
+                      const struct ledger_record *record);
 /* Return true if a sloppy write has changed the key since a piece's moment,
  * which it can only while that is stuck. Needs only the key's slot locked. */
 bool passage_is_overwritten(struct store *store, const struct store_key *key,

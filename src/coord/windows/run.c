@@ -392,10 +392,10 @@ run_execute(struct execution *exec, const struct cmd_call *request,
     exec->notes = buf_bytes(notes);
     note_lifetime(local, piece);
     if (is_sound) {
-        CHECK_RULES(window_check_run(local, piece, head));
         call->wall_ms = (int64_t)max_u64(
             max_u64((uint64_t)head->wall_ms, (uint64_t)held.wall_ms),
             (uint64_t)piece->passed_ms);
+        CHECK_RULES(window_check_run(local, piece, head, call->wall_ms));
         running.moment.bits =
             max_u64(held.stamp,
                     backdate_moment(call->store, NULL, 0, head->wall_ms).bits);

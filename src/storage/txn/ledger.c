@@ -43,7 +43,7 @@ void
 ledger_hold_write(struct buf *out, uint32_t slot, uint64_t hash,
                   struct ledger_access access)
 {
-    uint32_t effects = access.does | access.forbids << EFFECT_BITS;
+    uint32_t effects = access.does | (uint32_t)access.forbids << EFFECT_BITS;
 
     if (effects == 0) {
         slot |= FORM_READ;

@@ -368,7 +368,8 @@ give_up_in_outage(const struct scene *scene, uint32_t node, const char *lines,
     struct sim *sim = scene->sim;
     struct sim_conn *conn;
 
-    SAYS(sim, node, "MSET a 0 b 0 {k}lock 0 {k}last 0", "+OK\r\n");
+    SAYS(sim, node, "SET {k}lock 0", "+OK\r\n");
+    SAYS(sim, node, "MSET a 0 b 0 {k}last 0", "+OK\r\n");
     cut_for(scene, sent_ms);
     conn = send_unheard(sim, node, bytes_str(lines));
     (void)sim_run_for(sim, 1000);

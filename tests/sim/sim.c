@@ -748,7 +748,8 @@ sim_run(struct sim *sim, int64_t until_ms)
     threads_drive(sim, run_events);
     sim->until_ms = outer_ms;
     sim->is_running = false;
-    sim->now_ms = until_ms;
+    /* A fault may have lasted beyond its planned end. */
+    if (sim->now_ms < until_ms) sim->now_ms = until_ms;
     return sim->heap_count > 0;
 }
 

@@ -5,7 +5,9 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/epoll.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -40,10 +42,13 @@ preadv2(int fd, const struct iovec *parts, int count, off_t at, int flags)
 ssize_t
 pread(int fd, void *out, size_t size, off_t at)
 {
+    struct statfs system;
     int notes;
 
-    /* No value is at offset 0, where the server reads /proc. */
-    if (at == 0) return syscall(SYS_pread64, fd, out, size, at);
+    /* No value is at offset 0, or in /proc. */
+    if (at == 0 ||
+        (fstatfs(fd, &system) == 0 && system.f_type == PROC_SUPER_MAGIC))
+        return syscall(SYS_pread64, fd, out, size, at);
     notes = is_worker ? open("slow", O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
 
     if (notes >= 0) {

@@ -84,6 +84,7 @@ on_bytes(void *context, struct sim_conn *, struct bytes bytes)
     struct buf *input = &client->input;
     size_t size;
 
+    if (bytes.size == 0) return; /* the connection has closed */
     buf_must_add(input, bytes.data, bytes.size);
     while ((size = sim_reply_size(buf_rest(input, client->parsed))) > 0) {
         const char *reply = input->data + client->parsed;

@@ -134,6 +134,8 @@ CASE(ordered, a_part_that_splits_again_waits_for_earlier_commands)
     uint32_t slot;
     uint64_t id;
 
+    sim_set_setting(sim, SETTING_PIPELINE_ORDER, "none"); /* or MGET is whole */
+    (void)sim_run_for(sim, 200);
     do {
         b[0]++;
         cr_assert(b[0] <= 'z');

@@ -3,6 +3,7 @@
  */
 #include "sim/stories/pubsub_client.h"
 
+#include "cluster/member/inside.h"
 #include "redis/pubsub/feed.h"
 
 #include <stdio.h>
@@ -283,6 +284,11 @@ CASE(losses, messages_outlast_a_short_partition_of_the_primary)
             if (sim_now_ms(s.sim) >= end_ms) sim_heal(s.sim);
             peer_send(s.sender, SCRIPT);
             cr_assert(strlen(peer_next(s.sender, RECOVERY_MS)) == 1);
+            /* No healthy node takes the returning one for a broken link. */
+            cr_assert(
+                not(sim_members(s.sim, s.home)->self->facts.is_on_probation));
+            cr_assert(
+                not(sim_members(s.sim, s.far)->self->facts.is_on_probation));
         }
         for (; count > 0; count--)
             HEARS(near, "message script x");

@@ -339,13 +339,16 @@ watched_are_unchanged(struct cmd_call *call)
 }
 
 static void
-run_queue(struct cmd_call *call, const struct multi_state *multi, bool can_undo)
+run_queue(struct cmd_call *call, const struct multi_state *multi, bool may_stop)
 {
     uint32_t db = call->client->db, i;
     struct whole_exec exec;
 
     call->client->running = multi;
-    whole_exec_begin(&exec, call, can_undo);
+    whole_exec_begin(&exec, call,
+                     may_stop && !(multi->flags & (CMD_NESTS | CMD_WHOLE)));
+    /* No undo log covers a command over all keys, but the limit must hold. */
+    if (UNLIKELY(may_stop) && !exec.can_undo) effects_begin(call, false);
     reply_array(call->reply, multi->count);
     for (i = 0; i < multi->count; i++) {
         const struct queued *queued = &multi->queue[i];
@@ -389,14 +392,11 @@ has_large_copy(const struct cmd_call *call, const struct multi_state *multi)
 }
 
 /* Return false after an error, or if the coordinator must run it. A script may
- * have to be undone and run again, which the coordinator provides for. So it
- * does for an undo among commands that do more than use their keys. */
+ * have to be undone and run again, which the coordinator provides for. */
 static bool
 lock_transaction(struct cmd_call *call, const struct multi_state *multi,
-                 bool *can_undo)
+                 bool *may_stop)
 {
-    enum packed_kind kind;
-
     if ((multi->flags & CMD_NESTS) && call->env->coordinator != NULL) {
         cmd_defer(call, CMD_REFUSED);
         return false;
@@ -408,15 +408,12 @@ lock_transaction(struct cmd_call *call, const struct multi_state *multi,
         return false;
     }
     lock_all_needed(call, multi);
-    *can_undo = (multi->flags & CMD_WRITE) &&
+    *may_stop = (multi->flags & CMD_WRITE) &&
                 whole_exec_needs_undo(call, multi->multipliers);
-    kind = *can_undo ? packed_kind(call->client) : PACKED_HERE;
-    *can_undo = kind == PACKED_WHOLE && !(multi->flags & CMD_NESTS);
     if ((call->client->watched_count > 0 ||
          (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
         (meets_lease(call) || meets_walk(call, multi) ||
-         has_large_copy(call, multi) ||
-         (kind == PACKED_MIXED && call->env->coordinator != NULL))) {
+         has_large_copy(call, multi))) {
         cmd_defer(call, CMD_REFUSED);
         unlock_all_needed(call, multi);
         return false;
@@ -429,7 +426,7 @@ multi_exec(struct cmd_call *call)
 {
     struct client *client = call->client;
     struct multi_state *multi = client->multi;
-    bool can_undo;
+    bool may_stop;
 
     if (!(client->flags & CLIENT_MULTI)) {
         reply_error(call->reply, "ERR EXEC without MULTI");
@@ -446,13 +443,13 @@ multi_exec(struct cmd_call *call)
         cmd_defer(call, CMD_FETCHING);
         return;
     }
-    if (!lock_transaction(call, multi, &can_undo)) return;
+    if (!lock_transaction(call, multi, &may_stop)) return;
     cmd_clock_update(call);
     client->multi = NULL; /* ours: DISCARD and RESET may be queued */
     client->flags &= ~(uint32_t)CLIENT_MULTI;
     if (watched_are_unchanged(call)) {
         multi_unwatch(client);
-        run_queue(call, multi, can_undo);
+        run_queue(call, multi, may_stop);
         outbox_send_locked(call);
     } else {
         multi_unwatch(client);

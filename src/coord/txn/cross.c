@@ -336,6 +336,14 @@ set_flags(struct cross *cross, uint32_t flags)
         cross->flags |= BRANCH_CONDITIONAL;
 }
 
+/* Other commands reuse the buffer of the call's keys meanwhile. */
+static void
+sleep_and_locate(struct cross *cross)
+{
+    cross_sleep(cross, RETRY_MS);
+    if (!cmd_locate(&cross->call, false)) cross_no_memory(cross);
+}
+
 /* Return where this node's provisional writes to the keys are. */
 static uint32_t
 await_own_writes(struct cross *cross)
@@ -346,7 +354,7 @@ await_own_writes(struct cross *cross)
                                      cross->key_set.count)) ==
                OWN_WRITES_PENDING &&
            !cross->is_cancelled)
-        cross_sleep(cross, RETRY_MS);
+        sleep_and_locate(cross);
     return place;
 }
 
@@ -360,7 +368,7 @@ await_half(struct cross *cross)
     while (minority_stops_clients(coord) && asker->link == NULL &&
            minority_bars(coord, asker, &cross->call)) {
         if (!coord->view->awaits_others || cross->is_cancelled) return false;
-        cross_sleep(cross, RETRY_MS);
+        sleep_and_locate(cross);
     }
     return true;
 }
@@ -386,6 +394,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross_add_declared_keys(cross);
     if (!await_half(cross)) cross_abandon(cross, CROSS_FAILED);
     place = await_own_writes(cross);
+    cross->guards_claim = quorum_guards_claim(coord, &cross->call);
     if (cross->is_cancelled || abandoned_check_op(coord, cross->op))
         cross_abandon(cross, CROSS_FAILED);
     if (cross_is_running(cross) && !coord_is_alone(coord) &&
@@ -394,7 +403,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     /* Through a relay, it could reach the primary before they do. */
     if (place != OWN_WRITES_ANYWHERE && cross->op->is_write &&
         (quorum_of_call(coord, &cross->call).mode == MODE_STRICT ||
-         quorum_guards_claim(coord, &cross->call)))
+         cross->guards_claim))
         cross_abandon(cross, CROSS_RETRY);
 }
 

@@ -157,6 +157,7 @@ struct cross {
     bool is_contended;  /* it takes its leases in order */
     bool has_committed; /* something may have been written */
     bool needs_leases;  /* it cannot be a short commit */
+    bool guards_claim;  /* noted while the call's keys are still located */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
     struct cross_lock lock;
 

@@ -1,5 +1,5 @@
 /*
- * Measure the store's memory: the overhead that maxmemory.c counts beside the
+ * Measure the store's memory: the overhead that room.h counts beside the
  * data (overhead.h), and the figures for INFO.
  */
 #include "storage/store/eviction/measure.h"

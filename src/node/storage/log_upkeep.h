@@ -31,8 +31,7 @@ enum log_state {
 
 /* Keeping the log small: worker 0. */
 struct upkeep_log {
-    const struct log *log; /* what follows is about it; another one, or none:
-                            * all begins anew */
+    const struct log *log; /* the fields below are reset when this changes */
     enum log_state state;
     struct compaction clean;
     struct log_rewrite rewrite;

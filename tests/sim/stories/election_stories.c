@@ -131,7 +131,7 @@ a_first_choice_takes_over(struct world *world)
     rset_prefer(c->set, RSET_FIRST_CHOICE);
     converse(c, a);
     expect(world,
-           "A steps down for C: an owner of a higher rank has caught up\n"
+           "A steps down for C: an owner of a higher priority has caught up\n"
            "C stands: enough owners have no primary\n"
            "A votes for C: it has no primary\n"
            "C leads: a quorum has voted for it\n");

@@ -427,12 +427,13 @@ review_role(struct rset *set)
     if (latest != self) {
         set_election_step_down(set, latest, "there is a later tenure");
     } else if (next == self) {
-        set_election_step_down(set, RSET_NO_OWNER, "its rank has fallen");
+        set_election_step_down(set, RSET_NO_OWNER, "its priority has fallen");
     } else if (next != RSET_NO_OWNER) {
-        set_election_step_down(set, next,
-                               set->own->is_stopping
-                                   ? "it is stopping"
-                                   : "an owner of a higher rank has caught up");
+        set_election_step_down(
+            set, next,
+            set->own->is_stopping
+                ? "it is stopping"
+                : "an owner of a higher priority has caught up");
     } else if (set->own->role == SET_PRIMARY) {
         return;
     } else if (!wins_with(set, voters(set) | reachable(set, SET_CANDIDATE))) {

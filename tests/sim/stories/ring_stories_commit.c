@@ -5,6 +5,7 @@
  * The ring is at level 12, which has the short commit. Some stories also run at
  * level 13, as the suite ring_windows. There {a} is in the ordering set.
  */
+#include "cluster/replication/host/access.h"
 #include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
 #include "storage/store/store.h"
@@ -345,6 +346,69 @@ CASE(ring_windows, eviction_does_not_bring_a_stuck_write_back)
     (void)sim_run_for(scene.sim, 2 * STUCK_MS);
     SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$3\r\nnew\r\n");
     sim_free(scene.sim);
+}
+
+/* Return the oldest piece at the primary of {b}, or NULL. */
+static struct ledger_record *
+first_piece(const struct scene *scene)
+{
+    struct sets *sets = sim_sets(scene->sim, scene->b[0]);
+    uint32_t slot =
+        store_key(sim_store(scene->sim, 0), 0, bytes_of(&scene->tag, 1)).slot;
+    struct ledger_record *first =
+        ledger_next(&sets_find(sets, sets_id(sets, slot))->ledger, NULL);
+
+    return first != NULL && first->note.kind == LEDGER_PIECE ? first : NULL;
+}
+
+/* Each ASK takes a serial. Only the periodic ones of recovery may remain. */
+CASE(ring_windows, a_slow_piece_does_not_make_its_successor_ask_without_end)
+{
+    struct scene scene;
+    struct ledger_totals *totals;
+    uint64_t before;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    totals = &sim_sets(scene.sim, scene.b[0])->ledgers;
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.b);
+    first_piece(&scene)->is_running = true; /* stands for a slow disk */
+    sim_say(scene.sim, scene.coordinator, 1,
+            with_b(&scene, "MSET {a}other 1 {?}other 1\r\n"));
+    before = totals->serial;
+    (void)sim_run_for(scene.sim, 500);
+    cr_assert(eq(u64, totals->holds, 2));
+    cr_assert(lt(u64, totals->serial - before, 20));
+    first_piece(&scene)->is_running = false;
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+/* A claim would keep other windows from the key, though the SET needs only the
+ * end of the hold that it has found. */
+CASE(ring_windows, a_write_behind_a_late_watch_does_not_claim_its_key)
+{
+    struct scene scene;
+    const struct ledger_record *piece;
+    bool was_asked_about = false;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    (void)sim_call_on(scene.sim, scene.coordinator, 0,
+                      with_b(&scene, "WATCH {?}w"));
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.b);
+    sim_pause(scene.sim, scene.coordinator, sim_now_ms(scene.sim) + 200);
+    sim_say(scene.sim, scene.b[0], 0, with_b(&scene, "SET {?}w 1\r\n"));
+    while ((piece = first_piece(&scene)) != NULL) {
+        was_asked_about |= piece->unordered != 0 && piece->resolve_ms == 0;
+        (void)sim_run_for(scene.sim, 1);
+    }
+    cr_assert(was_asked_about);
+    cr_assert(strcmp(sim_hear(scene.sim, scene.b[0], 0, 1), "+OK\r\n") == 0);
+    for (uint32_t i = 0; i < LEDGER_CLAIMS; i++)
+        cr_assert(sim_sets(scene.sim, scene.b[0])->ledgers.claims[i].hash == 0);
+    cr_assert(not(end_whole(&scene, scene.b[1])));
 }
 
 /* It gives up on the decision while it can still reach the prepare. */

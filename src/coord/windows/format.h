@@ -20,8 +20,8 @@
  *                                                u64 window | i64 Unix ms |
  *                                                u64 previous | bytes chosen
  *
- *     size      0 if a sloppy write has taken its key; its client gets
- * UNCERTAIN chosen    a bit for each command of the piece, set if it is to run
+ *     size      0 if a sloppy write took its key; its client gets UNCERTAIN
+ *     chosen    a bit for each command of the piece, set if it is to run
  *     verdict   of a command that is not simply held: varint position |
  *               u8 enum hold_fate | [u64 version] | [bytes reply]
  *

@@ -407,7 +407,6 @@ window_join(struct coord *coord, struct queue_item *item)
         window->quorum.mode = item->kind.quorum.mode;
     if (UNLIKELY(is_full(window))) {
         dlist_remove(&window->in_unsent);
-        dlist_init(&window->in_unsent);
         window_wake(coord, window);
     }
     item->state = QUEUE_SENT;

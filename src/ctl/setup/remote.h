@@ -10,8 +10,7 @@
 struct remote_call {
     const char *destination;
     /* Its text, of scripts.h. Before all else that it prints, it writes the
-     * line
-     * "== kula deploy ==" to each stream that is collected. */
+     * line "== kula deploy ==" to each stream that is collected. */
     const char *script;
     const char *arguments; /* words that need no quotes */
     struct bytes input;

@@ -212,7 +212,7 @@ make_loop(struct http *http, struct node *node, struct loops *loops)
     if (http->base == NULL) return false;
     http->connections =
         connections_new(http->base, http->has_tls ? loops : NULL);
-    http->recorder = recorder_new(http->base, node, loops);
+    http->recorder = recorder_new(http->base, loops);
     http->requests = requests_new(http->base, node, loops, http->recorder);
     http->stop =
         event_new(http->base, http->stop_fd, EV_READ, on_stop, http->base);

@@ -21,7 +21,6 @@ enum {
 
 struct recorder {
     struct observation observation; /* first: see on_observed */
-    struct node *node;
     struct loops *loops;
     struct event *timer;
     bool is_posted;
@@ -141,11 +140,10 @@ on_timer(evutil_socket_t fd, short what, void *self)
 }
 
 struct recorder *
-recorder_new(struct event_base *base, struct node *node, struct loops *loops)
+recorder_new(struct event_base *base, struct loops *loops)
 {
     struct recorder *recorder = mem_must_zero(sizeof(*recorder));
 
-    recorder->node = node;
     recorder->loops = loops;
     recorder->began_ms = recorder->point_ms = clock_mono_ms();
     recorder->history = history_new();

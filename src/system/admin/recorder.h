@@ -12,8 +12,7 @@
 
 struct recorder;
 
-struct recorder *recorder_new(struct event_base *base, struct node *node,
-                              struct loops *loops);
+struct recorder *recorder_new(struct event_base *base, struct loops *loops);
 /* The node must not deliver anything afterwards. NULL is fine. */
 void recorder_free(struct recorder *recorder);
 

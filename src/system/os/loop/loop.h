@@ -59,8 +59,6 @@ void loops_keepalive(struct loops *loops, int64_t seconds);
 /* Set the source address of future bus connections; "" lets the kernel choose.
  * Logs a warning if it is unusable. Any thread; blocks to resolve a name. */
 void loops_set_source(struct loops *loops, const char *host);
-/* Begin a bus connection from that source, as socket_connect() does. */
-int loops_connect(struct loops *all, const union socket_end *end);
 
 enum loop_tls_role {
     LOOP_TLS_CLIENTS,

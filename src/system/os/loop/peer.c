@@ -194,8 +194,8 @@ loops_set_source(struct loops *all, const char *host)
 
 /* A loopback source cannot reach another machine, and a bus without a secret
  * accepts only loopback sources. So the source must match the destination. */
-int
-loops_connect(struct loops *all, const union socket_end *end)
+static int
+connect_from_source(struct loops *all, const union socket_end *end)
 {
     union socket_end source;
     bool has_source = false;
@@ -233,7 +233,8 @@ try_next(struct loop *loop, struct peer *peer)
 {
     close_socket(loop, peer);
     while (peer->end_at < peer->end_count) {
-        peer->source.fd = loops_connect(loop->all, &peer->ends[peer->end_at++]);
+        peer->source.fd =
+            connect_from_source(loop->all, &peer->ends[peer->end_at++]);
         /* An attempt that times out has no error of its own. */
         explain_errno(peer, peer->source.fd < 0 ? errno : ETIMEDOUT);
         if (peer->source.fd < 0) continue;

@@ -145,8 +145,8 @@ largest(const struct info *info, size_t offset)
     return most;
 }
 
-uint64_t
-info_clients(const struct cmd_shared *shared)
+static uint64_t
+count_clients(const struct cmd_shared *shared)
 {
     struct info info = {.shared = shared};
 
@@ -207,7 +207,7 @@ info_server(struct info *info)
 static void
 info_clients_section(struct info *info)
 {
-    put_int(info, "connected_clients", (int64_t)info_clients(info->shared));
+    put_int(info, "connected_clients", (int64_t)count_clients(info->shared));
     put_int(info, "cluster_connections", 0);
     put_int(info, "maxclients",
             settings_int(info->shared->settings, SETTING_MAXCLIENTS));

@@ -12,9 +12,6 @@
  */
 void info_sample(struct cmd_shared *shared, int64_t now_ms);
 
-/* Sums over all workers. */
-uint64_t info_clients(const struct cmd_shared *shared);
-
 /* What lives: all blocks, without the parts of the store's heap that hold no
  * object. The process is larger by what its allocators keep. */
 uint64_t info_used_bytes(const struct cmd_shared *shared);

@@ -240,10 +240,13 @@ CASE(pauses, a_loading_node_loses_no_message_of_a_script)
     REFUSES(s.sim, s.home,
             "EVAL \"return redis.call('PUBLISH', 'room', 'x')\" 0", "-LOADING");
     for (; sim_now_ms(s.sim) < end_ms; sent++) {
+        int64_t sent_ms = sim_now_ms(s.sim);
         char line[160];
 
         (void)snprintf(line, sizeof(line), UNLOCK "lock%u %u", sent, sent);
         SAYS(s.sim, s.home, line, ":1\r\n");
+        cr_assert(lt(i64, sim_now_ms(s.sim) - sent_ms, 1000),
+                  "the reply has waited for the load");
         (void)snprintf(line, sizeof(line), "message room %u", sent);
         cr_assert_str_eq(peer_next(s.listener, 1000), line);
     }

@@ -69,7 +69,8 @@ has_any(const struct buf *outbox, uint32_t types)
     return false;
 }
 
-/* A request can outlive a division. Different sets' tenures are not ordered. */
+/* Different sets' tenures are not ordered, and below level 13 an item cannot
+ * name its set. There, only a request that outlives a division has one. */
 static struct lane_author
 author_of(const struct coord *coord, const struct op *op,
           const struct local_set *local)
@@ -79,10 +80,17 @@ author_of(const struct coord *coord, const struct op *op,
                              request->sequence};
     bool is_undivided =
         local->set->slot_count == store_slot_count(coord->store);
+    struct lane_author author = {
+        .generation = ring_set_epoch(op->set.id),
+        .tenure = rset_info(local->log).tenure,
+        .request = hash_plain(bytes_of(name, sizeof(name))),
+        .has_index = !is_undivided &&
+                     cmd_has_level(coord->env->shared, FEATURE_LEVEL_13)};
 
-    return (struct lane_author){ring_set_epoch(op->set.id),
-                                is_undivided ? rset_info(local->log).tenure : 1,
-                                hash_plain(bytes_of(name, sizeof(name)))};
+    bytes_put_little(author.index, ring_set_index(op->set.id),
+                     sizeof(author.index));
+    if (!is_undivided && !author.has_index) author.tenure = 1;
+    return author;
 }
 
 static void
@@ -221,6 +229,7 @@ op_outbox_rejoin(struct coord *coord, struct op *op,
     enum gap_cause cause =
         op->set.publishes_in_log ? GAP_INHERITED : GAP_DROPPED;
     bool is_inherited = op->set.request.since != rset_info(local->log).tenure;
+    struct item tenure = {.type = ITEM_TENURE};
     struct lane_author author;
 
     if (is_inherited &&
@@ -233,9 +242,8 @@ op_outbox_rejoin(struct coord *coord, struct op *op,
     author = author_of(coord, op, local);
     ASSERT(op->place == NULL);
     op->place = lanes_join(coord->env->shared->hub, author.request);
-    (void)item_put(&op->outbox, &(struct item){.type = ITEM_TENURE,
-                                               .client = author.generation,
-                                               .number = author.tenure});
+    lanes_sign(&tenure, &author);
+    (void)item_put(&op->outbox, &tenure);
     return reply;
 }
 
@@ -268,9 +276,8 @@ op_outbox_reserve(const struct execution *exec)
     op->place = lanes_reserve(env->shared->hub, op->set.id);
     op->must_fill = true;
     if (!has_messages) return;
-    lanes_add_messages(op->place, author_of(exec->coord, op, exec->local));
-    if (lanes_pinned_set(env->shared->hub) != 0) return;
-    lanes_note_pin(env->shared->hub, op->set.id);
+    lanes_add_messages(op->place, author_of(exec->coord, op, exec->local),
+                       env->slots, env->slot_count);
     rset_pin(exec->local->log);
 }
 
@@ -278,13 +285,13 @@ op_outbox_reserve(const struct execution *exec)
 static NOINLINE void
 unpin_if_arrived(struct coord *coord, struct hub *hub)
 {
-    struct local_set *local;
+    uint64_t set;
 
-    if (lanes_have_messages(hub)) return;
+    if (!lanes_may_unpin(hub)) return;
     waiting_lock(coord);
-    if (lanes_pinned_set(hub) != 0 && !lanes_have_messages(hub)) {
-        local = sets_find(coord->ordered.sets, lanes_pinned_set(hub));
-        lanes_note_pin(hub, 0);
+    while ((set = lanes_unpin(hub)) != 0) {
+        struct local_set *local = sets_find(coord->ordered.sets, set);
+
         if (local != NULL && rset_is_draining(local->log))
             guard_note_progress(local->sets);
         if (local != NULL) rset_unpin(local->log);
@@ -447,7 +454,7 @@ op_outbox_turn(struct coord *coord)
 {
     struct hub *hub = coord->env->shared->hub;
 
-    if (UNLIKELY(lanes_pinned_set(hub) != 0)) unpin_if_arrived(coord, hub);
+    if (UNLIKELY(lanes_have_pins(hub))) unpin_if_arrived(coord, hub);
     op_outbox_note_tracking(coord);
     if (LIKELY(!coord->has_untracked)) return;
     for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {

@@ -3,13 +3,18 @@
 #include "cluster/replication/host/sets.h"
 #include "coord/queue/order_rule.h"
 #include "redis/command/subscriber.h"
+#include "redis/command/txn/packed.h"
 #include "redis/pubsub/lanes.h"
 
 static bool
 may_publish_in_log(const struct coord *coord, struct quorum own)
 {
-    return !coord_is_alone(coord) &&
-           sets_status(coord->ordered.sets)->total == 1 &&
+    uint32_t sets;
+
+    if (coord_is_alone(coord)) return false;
+    sets = sets_status(coord->ordered.sets)->total;
+    return (sets == 1 || (sets > 1 && cmd_has_level(coord->env->shared,
+                                                    FEATURE_LEVEL_13))) &&
            (own.scope != 0 ? own.scope : coord->view->scope) != SCOPE_LOCAL &&
            lanes_carry_messages(coord->env->shared->hub);
 }
@@ -45,11 +50,29 @@ sender_must_wait(const struct cmd_call *call)
     return true;
 }
 
+/* A chain passes the items of a set without a quorum, so only this node can
+ * keep the order of their messages. */
+static bool
+has_loose_publisher(const struct coord *coord, const struct client_queue *queue)
+{
+    if (LIKELY(!queue->has_loose) ||
+        sets_status(coord->ordered.sets)->total == 1)
+        return false;
+    for (const struct queue_item *item = queue->open; item != NULL;
+         item = item->next) {
+        if (item->state != QUEUE_ANSWERED && item->is_loose &&
+            ((item->spec->flags & CMD_NESTS) || item->spec->run == packed_run))
+            return true;
+    }
+    return false;
+}
+
 void
 sender_choose(const struct coord *coord, struct op *op,
               struct client_queue *queue)
 {
-    queue->publishes_here |=
-        !queue->is_chain || !may_publish_in_log(coord, op->own);
+    queue->publishes_here |= !queue->is_chain ||
+                             !may_publish_in_log(coord, op->own) ||
+                             has_loose_publisher(coord, queue);
     op->set.publishes_in_log = !queue->publishes_here;
 }

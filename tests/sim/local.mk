@@ -344,7 +344,7 @@ tests_sim_message_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_message_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 tests_sim_message_stories_SOURCES = tests/sim/stories/message_stories.c \
 	tests/sim/stories/message_losses.c tests/sim/stories/message_pauses.c \
-	tests/sim/stories/message_failovers.c \
+	tests/sim/stories/message_failovers.c tests/sim/stories/message_order.c \
 	tests/sim/stories/event_sweep.c tests/sim/stories/pubsub_client.c \
 	tests/sim/stories/story.c
 tests_sim_message_stories_CPPFLAGS = $(TEST_CPPFLAGS)

@@ -1,6 +1,7 @@
 """Pub/Sub, keyspace notifications and client tracking with real processes."""
 
 import contextlib
+import itertools
 import shutil
 import socket
 import subprocess
@@ -263,6 +264,24 @@ def test_threads_of_one_node_publish_in_the_order_of_writes(start_node,
             sender.sendall(lines)
         for number in range(1, 8 * 2000 + 1):
             assert int(listener.get_message(timeout=TIMEOUT)["data"]) == number
+
+
+@pytest.mark.ci
+def test_a_divided_ring_publishes_in_the_order_of_writes(start_ring):
+    ring = start_ring(5)
+    count = "redis.call('PUBLISH', 'c', redis.call('INCR', KEYS[1]))"
+    in_set = f'EVAL "{count}" 1 n\n'
+    across = f'EVAL "redis.call(\'INCR\', KEYS[2]) {count}" 2 n other{{}}\n'
+    mixed = "".join(in_set + across.format(number) for number in range(20))
+    with subscribe(ring[0], "c") as listener, contextlib.ExitStack() as stack:
+        senders = [stack.enter_context(socket.create_connection(
+            ("127.0.0.1", node.port))) for node in ring]
+        expected = itertools.count(1)
+        for lines in in_set * 100, mixed:
+            for sender in senders:
+                sender.sendall(lines.encode())
+            for _ in range(len(senders) * lines.count("\n")):
+                assert int(receive(listener)["data"]) == next(expected)
 
 
 @pytest.mark.full

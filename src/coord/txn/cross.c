@@ -440,6 +440,7 @@ attempt(struct cross *cross)
     if (cross->nest.is_dry) cross_dry_end(cross);
     cross_commit(cross);
     cross_reply(cross, &cross->reply);
+    cross_commit_publish(cross);
     if (cross->timeline != 0 && cross_is_running(cross))
         cross->coord->idle_timeline = cross->timeline;
 }

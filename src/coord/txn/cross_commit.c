@@ -1,6 +1,7 @@
 #include "coord/txn/cross_commit.h"
 
 #include "base/compare.h"
+#include "coord/queue/queue_item.h"
 #include "coord/route.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_lock.h"
@@ -8,6 +9,7 @@
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_stage.h"
 #include "redis/command/container.h"
+#include "redis/pubsub/hub.h"
 
 #include <stdlib.h>
 
@@ -180,4 +182,41 @@ cross_commit(struct cross *cross)
         commit_once(cross);
         if (cross_is_running(cross)) cross->is_in_doubt = false;
     } while (cross_recover(cross));
+}
+
+/* ---- messages ---- */
+
+/* Return true once the connection's earlier messages have left. In a chain, the
+ * commands ahead have run, so they need none of the leases. A loose one may. */
+static bool
+await_turn(struct cross *cross)
+{
+    const struct queue_item *item = cross->op->asker.item;
+
+    if (item == NULL) return false;
+    if (!cross->op->set.publishes_in_log) return item == item->queue->first;
+    while (item != item->queue->open && !item->queue->has_loose &&
+           cross_is_running(cross))
+        cross_sleep(cross, 1);
+    return item == item->queue->open;
+}
+
+void
+cross_commit_publish(struct cross *cross)
+{
+    const struct cmd_env *env = cross->coord->env;
+    const struct hub_route route = {.types = ITEM_BIT(ITEM_MESSAGE)};
+    struct hub *hub = env->shared->hub;
+    struct hub_sent sent;
+
+    if (LIKELY(cross->outbox.used == 0) || !cross->has_committed ||
+        coord_is_alone(cross->coord) ||
+        !cmd_has_level(env->shared, FEATURE_LEVEL_13) || !await_turn(cross) ||
+        !cross_is_running(cross))
+        return;
+    sent = hub_send(hub, buf_bytes(&cross->outbox), route);
+    item_filter(&cross->outbox, 0, ~route.types);
+    while (cross_is_running(cross) &&
+           !hub_has_arrived(hub, env->worker, &sent.receipt, HUB_WAIT_HEALTHY))
+        cross_sleep(cross, 1);
 }

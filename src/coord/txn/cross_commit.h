@@ -15,5 +15,9 @@
 /* Afterwards every step is answered, or the attempt is abandoned. The leases
  * remain. */
 void cross_commit(struct cross *cross);
+/* Send a committed transaction's messages, and let them arrive while its leases
+ * keep later writes from its keys. Those that it leaves in cross->outbox follow
+ * the reply. */
+void cross_commit_publish(struct cross *cross);
 
 #endif

@@ -13,6 +13,7 @@
 #include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
 #include "redis/command/gates.h"
+#include "redis/pubsub/lanes.h"
 #include "storage/txn/branch_format.h"
 #include "storage/txn/saved_keys.h"
 
@@ -169,6 +170,19 @@ take_leases(struct coord *coord, struct op *op, struct branch *branch,
     return true;
 }
 
+/* The transaction's messages leave from its coordinator, and must not overtake
+ * those of earlier writes to its slots. Its leases keep further ones out. */
+static bool
+follows_messages(const struct coord *coord, const struct cmd_call *call)
+{
+    struct hub *hub = coord->env->shared->hub;
+
+    for (uint32_t i = 0; i < call->key_count && lanes_have_pins(hub); i++) {
+        if (lanes_have_slot(hub, call->keys[i].slot)) return true;
+    }
+    return false;
+}
+
 /* A relay keeps to the primary that it has chosen, which has the staged keys.
  */
 static struct branch *
@@ -237,6 +251,7 @@ participant_stage(struct coord *coord, struct routing *routing,
         ((head.flags & BRANCH_WRITES) &&
          !gates_check_branch_log(call, head.flags & BRANCH_NEEDS_ROOM)))
         return execute_finish(coord, routing, call, start);
+    if (follows_messages(coord, call)) return outcome_wait(op, WAIT_TXN_FINISH);
     offers_copies = head.flags & BRANCH_SCRIPT;
     has_room =
         offers_copies && (head.flags & BRANCH_WRITES) && gates_has_room(call);

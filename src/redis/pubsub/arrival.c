@@ -137,14 +137,17 @@ arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 }
 
 bool
-arrival_is_expected(const struct hub *hub)
+arrival_is_expected(const struct hub *hub, uint64_t serial)
 {
     struct dlist *link;
 
     DLIST_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
+        size_t count;
+        const struct mark *marks = marks_of(peer, &count);
 
-        if (hub_peer_is_present(peer) && peer->lane_end > peer->feed.acked)
+        if (hub_peer_is_present(peer) && peer->lane_end > peer->feed.acked &&
+            (count == 0 || marks->serial <= serial))
             return true;
     }
     return false;

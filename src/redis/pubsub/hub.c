@@ -77,6 +77,8 @@ hub_free(struct hub *hub)
     buf_deinit(&hub->channel);
     buf_deinit(&hub->head);
     buf_deinit(&hub->setting);
+    buf_deinit(&hub->pins);
+    buf_deinit(&hub->set_tenures);
     mem_free(hub);
 }
 

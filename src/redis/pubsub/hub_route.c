@@ -219,17 +219,58 @@ is_outdated(const struct hub *hub, const struct item *item)
                : item->number < hub->primary.tenure;
 }
 
-/* Return false if the item is outdated. */
-static bool
-take_tenure(struct hub *hub, const struct item *item)
+static void
+set_primary(struct hub *hub, uint64_t generation, uint64_t tenure)
 {
-    if (is_outdated(hub, item)) return false;
-    if (item->client != hub->primary.generation ||
-        item->number != hub->primary.tenure)
+    if (generation != hub->primary.generation || tenure != hub->primary.tenure)
         hub->primary.ticket = hub->ticket;
-    hub->primary.generation = item->client;
-    hub->primary.tenure = item->number;
+    hub->primary.generation = generation;
+    hub->primary.tenure = tenure;
     hub->primary.until_ms = 0;
+}
+
+static struct set_tenure *
+set_tenure_of(struct hub *hub, const struct item *item)
+{
+    size_t index = bytes_little(item->topic.data, sizeof(uint16_t));
+
+    while (hub->set_tenures.used <= index * sizeof(struct set_tenure))
+        buf_must_add(&hub->set_tenures, &(struct set_tenure){0},
+                     sizeof(struct set_tenure));
+    return (struct set_tenure *)(void *)hub->set_tenures.data + index;
+}
+
+/* Two divided generations can both have sets at work, so neither outdates the
+ * other. A ring that is founded again counts from the start. */
+static bool
+take_set_tenure(struct hub *hub, const struct item *item, uint64_t *ticket)
+{
+    struct set_tenure *set = set_tenure_of(hub, item);
+    int64_t now_ms = atomic_load(&hub->signals->awake_ms);
+
+    if (item->client < hub->primary.generation && hub->primary.tenure != 0)
+        return false;
+    if (item->client >= hub->primary.generation)
+        set_primary(hub, item->client, 0);
+    if (item->client != set->generation || item->number > set->tenure ||
+        now_ms > set->until_ms)
+        *set = (struct set_tenure){item->client, item->number, hub->ticket, 0};
+    *ticket = set->ticket;
+    if (item->number < set->tenure) return false;
+    set->until_ms = now_ms + FEED_LEASE_MS + FEED_SILENCE_MS;
+    return true;
+}
+
+/* Return false if the item is outdated. Subscriptions up to `ticket` may then
+ * have had a successor's messages. */
+static bool
+take_tenure(struct hub *hub, const struct item *item, uint64_t *ticket)
+{
+    *ticket = hub->primary.ticket;
+    if (item->topic.size == sizeof(uint16_t))
+        return take_set_tenure(hub, item, ticket);
+    if (is_outdated(hub, item)) return false;
+    set_primary(hub, item->client, item->number);
     return true;
 }
 
@@ -268,11 +309,12 @@ static void
 route_message(struct hub *hub, const struct delivery *delivery)
 {
     const struct item *item = delivery->item;
-    uint64_t ticket = delivery->ticket;
+    uint64_t ticket = delivery->ticket, overtaken;
 
-    if (ticket == 0 && item->number != 0 && !take_tenure(hub, item)) {
+    if (ticket == 0 && item->number != 0 &&
+        !take_tenure(hub, item, &overtaken)) {
         hub->dropped++;
-        ticket = hub->primary.ticket;
+        ticket = overtaken;
     }
     if (ticket == 0) {
         deliver_to_channel(hub, delivery);
@@ -479,7 +521,7 @@ hub_route_item(struct hub *hub, const struct item *item,
     switch (item->type) {
     case ITEM_MESSAGE: route_message(hub, &delivery); break;
     case ITEM_TENURE:
-        (void)take_tenure(hub, item);
+        (void)take_tenure(hub, item, &(uint64_t){0});
         if (!route->is_local) hub_route_to_peers(hub, item);
         break;
     case ITEM_EVENT: route_event(hub, &delivery); break;

@@ -98,6 +98,13 @@ struct hub_peer {
     struct peer_debt debt;
 };
 
+/* The latest primary whose messages have come, of one set of a divided ring. */
+struct set_tenure {
+    uint64_t generation, tenure;
+    uint64_t ticket; /* hub.ticket when its first message came */
+    int64_t until_ms;
+};
+
 struct hub {
     struct hash_key key;
     struct lock lock;
@@ -123,8 +130,9 @@ struct hub {
     size_t lane_bytes;         /* of filled places */
     uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
     _Atomic uint64_t progress; /* see lanes_progress() */
-    _Atomic uint64_t pinned_set, dropped;
-    _Atomic bool has_far_peer, is_paused;
+    struct buf pins;           /* struct pin of lanes.c */
+    _Atomic uint64_t dropped;
+    _Atomic bool has_pins, has_far_peer, is_paused;
     _Atomic bool lacks_subscribers; /* see lanes_admit() */
     /* By then, a peer with subscribers has opened its feed by itself. */
     _Atomic int64_t unheard_until_ms;
@@ -134,7 +142,8 @@ struct hub {
         uint64_t generation, tenure;
         uint64_t ticket;  /* hub.ticket when its first message came */
         int64_t until_ms; /* 0: it has just been used */
-    } primary;            /* the latest whose messages have come */
+    } primary; /* the latest whose messages have come; if divided, tenure 0 */
+    struct buf set_tenures; /* struct set_tenure, by the set's index */
     struct {
         bool is_on;
         int64_t until_ms;
@@ -252,8 +261,9 @@ void arrival_confirm(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 void arrival_reset(struct hub *hub, struct hub_peer *peer);
 /* Judge the peer's delay, and return when to do that again. */
 int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
-/* Return true if a peer that is present lacks a message of a lane. */
-bool arrival_is_expected(const struct hub *hub);
+/* Return true if a peer that is present may lack a lane's message with this
+ * serial or an earlier one. */
+bool arrival_is_expected(const struct hub *hub, uint64_t serial);
 
 /* The messages that the peer has not confirmed are about to be acknowledged. */
 void debts_incur(struct hub *hub, struct hub_peer *peer);

@@ -35,7 +35,8 @@ enum item_type {
      * tag: enum topic_kind; topic; name; data; client: who changed the key */
     ITEM_MATCH = 9,
     /* client: a generation; number: a tenure in it. Messages of earlier
-     * primaries are dropped from now on. */
+     * primaries are dropped from now on. In a divided ring from level 13,
+     * topic: the index of the tenure's set, as a little-endian u16. */
     ITEM_TENURE = 10,
     /* tag: enum topic_kind; name: a topic whose messages were discarded. In a
      * queue, it is for the subscriptions with a ticket from `client` to

@@ -19,10 +19,36 @@ struct lane_place {
     struct dlist in_lane, in_publishing;
     struct lane_author author; /* zero: it has no messages */
     struct buf items;          /* not empty: it is filled */
-    uint32_t users, types;
+    uint16_t *slots;           /* owned; of a write with messages */
+    uint32_t slot_count, users, types;
     bool is_after_freeze;
     struct hub_sent sent;
 };
+
+/* A set whose primary must stay until its messages have arrived. */
+struct pin {
+    uint64_t set;
+    uint64_t serial; /* of the last that was sent */
+};
+
+static struct pin *
+pins_of(const struct hub *hub, size_t *count)
+{
+    *count = hub->pins.used / sizeof(struct pin);
+    return (struct pin *)(void *)hub->pins.data;
+}
+
+static struct pin *
+find_pin(const struct hub *hub, uint64_t set)
+{
+    size_t count;
+    struct pin *pins = pins_of(hub, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (pins[i].set == set) return &pins[i];
+    }
+    return NULL;
+}
 
 static struct lane *
 find_lane(const struct hub *hub, uint64_t set)
@@ -62,7 +88,17 @@ free_if_unused(struct lane_place *place)
 {
     if (place->users > 0 || place->lane != NULL) return;
     if (place->author.tenure != 0) dlist_remove(&place->in_publishing);
+    mem_free(place->slots);
     mem_free(place);
+}
+
+void
+lanes_sign(struct item *item, const struct lane_author *author)
+{
+    item->client = author->generation;
+    item->number = author->tenure;
+    item->topic =
+        bytes_of(author->index, author->has_index ? sizeof(author->index) : 0);
 }
 
 static void
@@ -72,11 +108,14 @@ send_place(struct hub *hub, struct lane_place *place, struct bytes items)
     struct item item;
 
     while (item_read(&items, &item) == ITEM_READ) {
-        if (item.type == ITEM_MESSAGE) {
-            item.client = place->author.generation;
-            item.number = place->author.tenure;
-        }
+        if (item.type == ITEM_MESSAGE) lanes_sign(&item, &place->author);
         hub_route_item(hub, &item, &route, &place->sent);
+    }
+    if (place->author.tenure != 0) {
+        struct pin *pin = find_pin(hub, place->lane->set);
+
+        ASSERT(pin != NULL);
+        pin->serial = hub->item_serial;
     }
     dlist_remove(&place->in_lane);
     place->lane = NULL;
@@ -206,16 +245,70 @@ lanes_admit_events(struct hub *hub, int64_t now_ms)
     return false;
 }
 
-uint64_t
-lanes_pinned_set(const struct hub *hub)
+/* Return true if a place with messages is not sent. Set 0 stands for all. */
+static bool
+has_unsent(const struct hub *hub, uint64_t set)
 {
-    return hub->pinned_set;
+    struct dlist *link;
+
+    DLIST_FOR(link, &hub->publishing) {
+        const struct lane *lane =
+            CONTAINER_OF(link, struct lane_place, in_publishing)->lane;
+
+        if (lane != NULL && (set == 0 || lane->set == set)) return true;
+    }
+    return false;
 }
 
-void
-lanes_note_pin(struct hub *hub, uint64_t set)
+static struct pin *
+find_arrived(const struct hub *hub)
 {
-    hub->pinned_set = set;
+    size_t count;
+    struct pin *pins = pins_of(hub, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (!arrival_is_expected(hub, pins[i].serial) &&
+            !has_unsent(hub, pins[i].set))
+            return &pins[i];
+    }
+    return NULL;
+}
+
+bool
+lanes_have_pins(const struct hub *hub)
+{
+    return hub->has_pins;
+}
+
+bool
+lanes_may_unpin(struct hub *hub)
+{
+    bool may_unpin;
+
+    lock_take(&hub->lock);
+    may_unpin = find_arrived(hub) != NULL;
+    lock_drop(&hub->lock);
+    return may_unpin;
+}
+
+uint64_t
+lanes_unpin(struct hub *hub)
+{
+    struct pin *pin;
+    uint64_t set = 0;
+    size_t count;
+
+    lock_take(&hub->lock);
+    if ((pin = find_arrived(hub)) != NULL) {
+        const struct pin *pins = pins_of(hub, &count);
+
+        set = pin->set;
+        *pin = pins[count - 1];
+        hub->pins.used -= sizeof(*pin);
+        hub->has_pins = count > 1;
+    }
+    lock_drop(&hub->lock);
+    return set;
 }
 
 uint64_t
@@ -227,29 +320,52 @@ lanes_dropped(const struct hub *hub)
 bool
 lanes_have_messages(struct hub *hub)
 {
-    struct dlist *link;
     bool has_any;
 
     lock_take(&hub->lock);
-    has_any = arrival_is_expected(hub);
-    DLIST_FOR(link, &hub->publishing) {
-        if (has_any) break;
-        has_any =
-            CONTAINER_OF(link, struct lane_place, in_publishing)->lane != NULL;
-    }
+    has_any = arrival_is_expected(hub, UINT64_MAX) || has_unsent(hub, 0);
     lock_drop(&hub->lock);
     return has_any;
 }
 
-void
-lanes_add_messages(struct lane_place *place, struct lane_author author)
+bool
+lanes_have_slot(struct hub *hub, uint32_t slot)
 {
-    ASSERT(author.tenure != 0);
-    lock_take(&place->hub->lock);
+    struct dlist *link;
+    bool has_slot = false;
+
+    lock_take(&hub->lock);
+    DLIST_FOR(link, &hub->publishing) {
+        const struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_publishing);
+
+        for (uint32_t i = 0; i < place->slot_count && place->slots[i] <= slot;
+             i++)
+            has_slot |= place->slots[i] == slot;
+    }
+    lock_drop(&hub->lock);
+    return has_slot;
+}
+
+void
+lanes_add_messages(struct lane_place *place, struct lane_author author,
+                   const uint16_t *slots, uint32_t slot_count)
+{
+    struct hub *hub = place->hub;
+
+    ASSERT(author.tenure != 0 && slot_count > 0);
+    place->slots = mem_must_array(NULL, slot_count, sizeof(*slots));
+    memcpy(place->slots, slots, slot_count * sizeof(*slots));
+    place->slot_count = slot_count;
+    lock_take(&hub->lock);
     place->author = author;
     place->types |= ITEM_BIT(ITEM_MESSAGE);
-    dlist_append(&place->hub->publishing, &place->in_publishing);
-    lock_drop(&place->hub->lock);
+    dlist_append(&hub->publishing, &place->in_publishing);
+    if (find_pin(hub, place->lane->set) == NULL)
+        buf_must_add(&hub->pins, &(struct pin){.set = place->lane->set},
+                     sizeof(struct pin));
+    hub->has_pins = true;
+    lock_drop(&hub->lock);
 }
 
 struct lane_place *

@@ -27,8 +27,12 @@ void lanes_send(struct hub *hub, uint64_t set, struct bytes events);
 struct lane_author {
     uint64_t generation, tenure; /* see ITEM_TENURE */
     uint64_t request;            /* a hash of its set and number */
+    char index[2];               /* ITEM_TENURE's topic, if has_index */
+    bool has_index;
 };
 
+/* Give the item the fields of ITEM_TENURE. It then borrows from `author`. */
+void lanes_sign(struct item *item, const struct lane_author *author);
 /* Return false in a ring with several data centres. */
 bool lanes_carry_messages(const struct hub *hub);
 /* In a pause, no write that may put messages in a lane is to begin. */
@@ -40,15 +44,23 @@ bool lanes_admit(struct hub *hub, int64_t now_ms);
 /* Return false while a node that has just started could send keyspace events
  * before it knows their subscribers. */
 bool lanes_admit_events(struct hub *hub, int64_t now_ms);
-/* The set that has rset_pin(), or 0. Change it under the sets' lock. */
-uint64_t lanes_pinned_set(const struct hub *hub);
-void lanes_note_pin(struct hub *hub, uint64_t set);
+/* Return true if some set has rset_pin(). Takes no lock. */
+bool lanes_have_pins(const struct hub *hub);
+/* Return true if lanes_unpin() has a set to return. */
+bool lanes_may_unpin(struct hub *hub);
+/* Return a pinned set whose messages are at all reachable nodes, and forget its
+ * pin. Return 0 if there is none. Call it under the sets' lock. */
+uint64_t lanes_unpin(struct hub *hub);
 /* Count the late messages, and the places that found the lanes full. */
 uint64_t lanes_dropped(const struct hub *hub);
 /* Return true while a write's messages have yet to get to a reachable node. */
 bool lanes_have_messages(struct hub *hub);
-/* Make lanes_fill() take the messages too. */
-void lanes_add_messages(struct lane_place *place, struct lane_author author);
+/* Return true while a write on that slot waits for its messages to arrive. */
+bool lanes_have_slot(struct hub *hub, uint32_t slot);
+/* Make lanes_fill() take the messages too, and note that the set is pinned.
+ * `slots` are the write's, in ascending order. Call it under the sets' lock. */
+void lanes_add_messages(struct lane_place *place, struct lane_author author,
+                        const uint16_t *slots, uint32_t slot_count);
 /* Return the place of the request's messages, to await and leave, or NULL. */
 struct lane_place *lanes_join(struct hub *hub, uint64_t request);
 /* Return true, with the receipt, once the place is sent and any congestion that

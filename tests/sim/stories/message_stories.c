@@ -451,7 +451,7 @@ CASE(messages, those_of_a_former_primary_do_not_come_late)
 }
 
 /* The script is resent through another node, and answered without them. */
-CASE(messages, those_of_a_first_attempt_do_not_come_late_in_a_divided_ring)
+CASE(messages, those_of_a_first_attempt_do_not_come_late_without_a_chain)
 {
     struct sim *sim = five_nodes(&SLOPPY, 1);
     uint32_t primary = primary_of(sim, 0, NODES, "n");
@@ -460,6 +460,7 @@ CASE(messages, those_of_a_first_attempt_do_not_come_late_in_a_divided_ring)
                       .sender = peer_open(sim, home, 0),
                       .listener = peer_open(sim, home, 0)};
 
+    ASKS(s.sender, "KULA.ORDER NONE", "OK");
     ASKS(s.listener, "SUBSCRIBE c", "subscribe c 1");
     ASKS(s.sender, SCRIPT("c"), "1");
     HEARS(s.listener, "message c 1");

@@ -37,9 +37,8 @@ struct heard {
 };
 
 #define PLAIN "redis.call('PUBLISH', 'c', '=@,0')"
-#define NUMBERED                                                               \
-    "EVAL \"redis.call('PUBLISH', 'c', '=@,' .. redis.call('INCR', 'n'))\" 1 " \
-    "n\n"
+#define COUNT "redis.call('PUBLISH', 'c', '=@,' .. redis.call('INCR', 'n'))"
+#define NUMBERED "EVAL \"" COUNT "\" 1 n\n"
 
 /* INFO makes a cross-node transaction. So does DBSIZE in a MULTI. With DBSIZE,
  * such a transaction holds all keys. */
@@ -55,7 +54,7 @@ static const char *const KINDS[] = {
     "MULTI\nPUBLISH c =@,0\nEXEC\n",
     "MULTI\nINCR m\nPUBLISH c =@,0\nEXEC\n",
     CROSS_MULTI "INCR m\nPUBLISH c =@,0\nEXEC\n",
-    CROSS_SCRIPT PLAIN "\" 1 m\n",
+    CROSS_SCRIPT COUNT "\" 2 m n\n",
     HOLDING_MULTI "INCR m\nPUBLISH c =@,0\nEXEC\n",
     CROSS_SCRIPT "redis.call('DBSIZE') " PLAIN "\" 1 m\n",
     "EVAL \"redis.call('DBSIZE') " PLAIN "\" 1 m\n",
@@ -539,6 +538,18 @@ may_swap(const struct sent *sent, const struct sent *ahead, uint32_t node)
             !ahead->is_chained);
 }
 
+/* Only leases order the messages of a cross-node transaction, and a failure can
+ * end those. */
+static bool
+follows_log(const struct sent *sent)
+{
+    return sent->is_chained &&
+           (is_logged(sent) ||
+            (sent->has_one_primary &&
+             (sent->late_from_home | sent->late_from_primary |
+              sent->late_from_successor) == 0));
+}
+
 static void
 check_order(struct message_clients *all, const struct message_client *client)
 {
@@ -561,7 +572,7 @@ check_order(struct message_clients *all, const struct message_client *client)
             latest[is_logged(sent)] =
                 max_u64(latest[is_logged(sent)], heard[i].index);
         }
-        if (sent->is_chained && heard[i].number != 0) {
+        if (follows_log(sent) && heard[i].number != 0) {
             if (heard[i].number <= number)
                 fault = "after a later one of the log";
             number = heard[i].number;

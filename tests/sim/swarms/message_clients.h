@@ -6,8 +6,8 @@
  * - No message arrives twice, or after NOQUORUM.
  * - A connection's answered messages arrive in order. Those that different
  *   nodes send may swap, if one of them crosses a troubled link.
- * - The numbers that scripts take from a counter arrive in order, while there
- *   is one log.
+ * - The numbers that scripts take from a counter arrive in order, also in a
+ *   divided ring. Those of cross-node transactions do while nothing fails.
  * - No event arrives twice. In a calm period, each fits the state that the
  *   key's earlier events have left.
  * - Every answered message and event arrives, or the subscriber is

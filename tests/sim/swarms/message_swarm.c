@@ -262,7 +262,6 @@ run_division(struct ordered_world *world, struct message_clients *clients)
 
     clients->mix = (enum message_mix)roll(world, MIX_PLAIN + 1);
     message_clients_begin(clients, true);
-    clients->unchained = ALL_HOMES;
     /* The next generation's messages can overtake those on this link. */
     sim_slow(world->sim, slow, (slow + 1) % HOMES, roll(world, 90));
     sim_start(world->sim, HOMES);
@@ -271,7 +270,7 @@ run_division(struct ordered_world *world, struct message_clients *clients)
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
     recover(world, clients);
-    /* The new sets hand over, which can lose a reply and its messages. */
+    /* A new set's first primary can be deposed with writes in flight. */
     for (uint32_t i = 0; i < HOMES; i++)
         allowed[i] = message_clients_concerned(clients, 0, true);
     message_clients_check_closed(clients, allowed);

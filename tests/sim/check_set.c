@@ -84,6 +84,9 @@ check_owner(struct owner *node)
     struct rset_info info = rset_info(node->set);
 
     if (info.is_whole) node->has_lost = false;
+    if (info.is_restored && !world->has_lost_any)
+        world_fail(world, "owner %u suspects a restore for no reason",
+                   node->id);
     if (info.commit > 0 && info.commit == info.position.index)
         check_committed(world, &node->keys);
     if (info.mixed_tenure != 0) {

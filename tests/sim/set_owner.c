@@ -238,6 +238,13 @@ distant_owners(const struct owner *node)
     return owners;
 }
 
+static bool
+on_may_name_runs(void *context)
+{
+    (void)context;
+    return true;
+}
+
 void
 owner_start(struct owner *node)
 {
@@ -250,6 +257,7 @@ owner_start(struct owner *node)
         .begin_repair = on_begin_repair,
         .receive_piece = on_piece,
         .has_all_keys = on_end,
+        .may_name_runs = on_may_name_runs,
     };
     struct rset_options options = node->world->options;
 
@@ -263,6 +271,12 @@ owner_start(struct owner *node)
         .session = node->id, .run = node->run, .bytes_max = RESEND_BYTES_MAX};
     node->route = RSET_NO_OWNER;
     recover(node);
+    /* A copy of the files loses the same as a power failure. */
+    if (node->next_start == RSET_TRUNCATED && node->disk.count > 0 &&
+        node->run % 2 == 0) {
+        rset_suspect_restore(node->set);
+        node->next_start = RSET_INTACT;
+    }
     rset_start(node->set, node->next_start);
     rset_note_distant(node->set, distant_owners(node), node->world->turn);
     rset_avoid(node->set, node->world->avoided);

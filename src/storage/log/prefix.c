@@ -342,6 +342,15 @@ log_prefix_is_snapshot(const struct log_prefix *prefix)
 }
 
 uint64_t
+log_prefix_open_segment(const struct log_prefix *prefix)
+{
+    uint64_t id = prefix->end >> 32;
+
+    if (!prefix->is_ordered || prefix->stop != 0) return 0;
+    return prefix->ended_id == id ? id + 1 : id;
+}
+
+uint64_t
 log_prefix_scanned(const struct log_prefix *prefix)
 {
     return prefix->end >> 32 == prefix->last_id ? (uint32_t)prefix->end : 0;

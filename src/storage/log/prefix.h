@@ -51,6 +51,9 @@ void log_prefix_finish(struct log_prefix *prefix);
 /* Return true if the log ends with a full segment although its run went on. A
  * crash leaves the next segment's file, so this is a snapshot. */
 bool log_prefix_is_snapshot(const struct log_prefix *prefix);
+/* Return the segment that the last run was writing or was about to write, or 0
+ * if it stopped in order. */
+uint64_t log_prefix_open_segment(const struct log_prefix *prefix);
 /* Return the offset behind the last frame or mark of the segment that has just
  * been scanned; 0 if it has none, or is not ordered. */
 uint64_t log_prefix_scanned(const struct log_prefix *prefix);

@@ -37,6 +37,9 @@ struct set_recovery {
     size_t hint_count; /* series of hints, which follow the sets */
     /* Of any set, also one that is not listed because its records are lost. */
     enum log_loss loss;
+    /* The segments below this one are copies of the files that were written.
+     * The caller sets it. */
+    uint64_t copied_below;
 };
 
 void set_recovery_deinit(struct set_recovery *recovery);

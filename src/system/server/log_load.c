@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "storage/log/manifest.h"
 #include "storage/persist/set_recovery.h"
+#include "system/os/disk/log_origin.h"
 #include "system/os/process/clock.h"
 #include "system/os/process/process.h"
 #include "system/server/log_replay.h"
@@ -111,6 +112,8 @@ find_prefix(struct log_load *load)
         log_segments_put_aside(load, i);
     }
     log_prefix_finish(prefix);
+    load->sets->copied_below =
+        log_origin_check(load->disk, log_prefix_open_segment(prefix));
     for (i = 0; i < load->count; i++) {
         load->segments[i].is_kept_in_part =
             !log_prefix_keeps_segment(prefix, load->files[i].id);

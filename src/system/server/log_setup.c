@@ -18,6 +18,7 @@
 #include "storage/log/room.h"
 #include "storage/persist/set_recovery.h"
 #include "system/os/disk/file_memory.h"
+#include "system/os/disk/log_origin.h"
 #include "system/os/disk/log_space.h"
 #include "system/os/disk/snapshot_dir.h"
 #include "system/os/process/process.h"
@@ -219,6 +220,7 @@ log_setup_begin_ordered(struct log_setup *setup, bool is_filling)
 {
     struct set_recovery *recovery = empty_recovery();
 
+    log_origin_renew(log_setup_disk(setup), 0);
     if (is_filling) recovery->prefix.cut = setup->saved_end;
     node_begin_ordered_log(setup->node, setup->log, recovery,
                            wall_time_ms(setup->node));
@@ -272,6 +274,9 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
     for (i = 0; i < count; i++)
         log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
     if (setup->recovery != NULL) {
+        log_origin_renew(
+            log_setup_disk(setup),
+            min_u64(setup->recovery->copied_below, config.next_id));
         node_order_log(setup->node, setup->log, setup->recovery,
                        wall_time_ms(setup->node));
         setup->recovery = NULL;

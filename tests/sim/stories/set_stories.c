@@ -86,6 +86,32 @@ no_election_by_an_empty_copy(struct world *world)
     EXPECT(world, world_primary(world) == NULL);
 }
 
+/* Nothing in B's own files shows that they are old. */
+static void
+no_election_by_a_restored_copy(struct world *world)
+{
+    struct byte_queue copy = {0};
+
+    for (size_t i = 0; i < b->disk.count; i++) {
+        byte_queue_push(&copy, byte_queue_at(&b->disk, i)->tag,
+                        byte_queue_get(&b->disk, i), bytes_of(NULL, 0));
+    }
+    restart(b, RESTART_CRASH);
+    world_settle(world);
+    world_isolate(world, c->id, true);
+    write_at(a);
+    world_isolate(world, a->id, true);
+    owner_stop(b, RESTART_CRASH);
+    byte_queue_clear(&b->disk);
+    b->disk = copy;
+    world->has_lost_any = true;
+    owner_start(b);
+    world_hold(world, b->id, c->id, false);
+    world_settle(world);
+    EXPECT(world, world_primary(world) == NULL);
+    EXPECT(world, rset_info(b->set).is_restored);
+}
+
 static void
 no_recovery_from_a_replaced_primary(struct world *world)
 {
@@ -768,6 +794,7 @@ struct story {
 
 static const struct story stories[] = {
     STORY(no_election_by_an_empty_copy, 3, 2),
+    STORY(no_election_by_a_restored_copy, 3, 2),
     STORY(no_recovery_from_a_replaced_primary, 3, 2),
     STORY(no_election_by_a_forgotten_vote, 5, 3),
     STORY(one_bad_link_causes_no_election, 3, 2),

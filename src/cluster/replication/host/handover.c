@@ -14,7 +14,7 @@
 
 static struct generation
 new_generation(const struct sets *sets, struct ring_sets *table,
-               bool may_have_run)
+               bool may_have_run, bool follows_restore)
 {
     struct generation generation = {
         .table = table,
@@ -22,6 +22,7 @@ new_generation(const struct sets *sets, struct ring_sets *table,
         .own = mem_must_array(NULL, table->count, sizeof(uint16_t)),
         .may_have_run =
             may_have_run && recovered_may_have_run(sets, table->epoch),
+        .follows_restore = follows_restore,
     };
 
     for (uint32_t i = 0; i < table->count; i++) {
@@ -112,6 +113,7 @@ start_unfilled(struct sets *sets, struct generation *generation, uint32_t index,
             start.is_heir = false;
         }
     }
+    start.is_restored = generation->follows_restore;
     generation->views[index].local =
         local_set_new(sets, generation->table, index, start);
 }
@@ -179,6 +181,22 @@ resume_stopped(struct sets *sets)
     }
 }
 
+/* Until a restored node has caught up, a generation that is news to it may be
+ * one that it has run. */
+static bool
+may_have_forgotten(const struct generation *generation)
+{
+    for (uint32_t i = 0; i < generation->own_count; i++) {
+        const struct local_set *local =
+            generation->views[generation->own[i]].local;
+
+        if (local != NULL ? rset_info(local->log).is_restored
+                          : generation->follows_restore)
+            return true;
+    }
+    return false;
+}
+
 /* A layout drops or replaces a generation only once its successors run. */
 bool
 handover_follow(struct sets *sets, struct ring_sets *table,
@@ -188,6 +206,8 @@ handover_follow(struct sets *sets, struct ring_sets *table,
     bool is_new = known == NULL || known->epoch != table->epoch;
     /* A forced recovery can return to an earlier generation. */
     bool may_have_run = known == NULL || known->epoch > table->epoch;
+    bool follows_restore = known == NULL ? recovered_is_copy(sets)
+                                         : may_have_forgotten(&sets->present);
 
     if (known == NULL) recovered_judge(sets, table, before);
     if (is_new || before == NULL) end_generation(&sets->before);
@@ -201,9 +221,11 @@ handover_follow(struct sets *sets, struct ring_sets *table,
         } else {
             end_generation(&sets->present);
             if (before != NULL)
-                sets->before = new_generation(sets, before, may_have_run);
+                sets->before =
+                    new_generation(sets, before, may_have_run, follows_restore);
         }
-        sets->present = new_generation(sets, table, may_have_run);
+        sets->present =
+            new_generation(sets, table, may_have_run, follows_restore);
     }
     for (uint32_t i = 0; i < sets->before.own_count; i++)
         sets->before.views[sets->before.own[i]].interim.term = 0;
@@ -264,7 +286,8 @@ inherit(struct sets *sets, uint32_t index, struct position base)
     const struct local_start start = {
         .how = present->may_have_run ? RSET_TRUNCATED : RSET_INTACT,
         .base = base,
-        .is_heir = true};
+        .is_heir = true,
+        .is_restored = present->follows_restore};
     uint64_t reported_tick = UINT64_MAX;
     struct set_view *from;
 

@@ -246,6 +246,21 @@ on_lease_change(void *context)
     read_leases_publish(context);
 }
 
+bool
+local_set_knows_restores(const struct sets *sets)
+{
+    return sets->config.knows_restores != NULL &&
+           sets->config.knows_restores(sets->config.log_context);
+}
+
+static bool
+on_may_name_runs(void *context)
+{
+    const struct local_set *local = context;
+
+    return local_set_knows_restores(local->sets);
+}
+
 static const struct rset_host host = {
     .new_tenure = on_new_tenure,
     .apply = on_apply,
@@ -262,6 +277,7 @@ static const struct rset_host host = {
     .write_notes = on_write_notes,
     .lease_clock_ms = on_lease_clock,
     .lease_changed = on_lease_change,
+    .may_name_runs = on_may_name_runs,
 };
 
 /* ---- Starting and ending ---- */
@@ -335,6 +351,7 @@ start_log(struct local_set *local, struct local_start start)
         !delivery_is_done(&sets->sloppy.keys, local->slots, set->slot_count, 0);
     read_leases_begin(local);
     rset_withhold(local->log, local->has_provisional, 0);
+    if (start.is_restored) rset_suspect_restore(local->log);
     rset_start(local->log, is_old_copy ? RSET_INTACT : start.how);
     if (is_old_copy && !rset_info(local->log).has_tenure) rset_fork(local->log);
     rset_table_attach(sets->table, set->id);

@@ -26,12 +26,16 @@ struct local_start {
     enum rset_start how;
     struct position base;    /* see rset_inherit(); zero: none */
     bool is_heir;            /* see struct local_set */
+    bool is_restored;        /* see rset_suspect_restore() */
     struct bytes checkpoint; /* with RSET_STOPPED, or if it is recovered */
 
     bool is_recovered;    /* from the commit log, with these: */
     struct bytes entries; /* after the checkpoint (set_recovery.h) */
     bool has_voted, has_changed, is_outdated; /* see struct local_set */
 };
+
+/* See knows_restores in sets_config. */
+bool local_set_knows_restores(const struct sets *sets);
 
 struct local_set *local_set_new(struct sets *sets,
                                 const struct ring_sets *table, uint32_t index,

@@ -54,6 +54,18 @@ is_empty(struct store *store)
     return entries == 0;
 }
 
+bool
+recovered_is_copy(const struct sets *sets)
+{
+    const struct set_recovery *recovery = recovery_of(sets);
+
+    for (size_t i = 0; recovery != NULL && i < recovery->count; i++) {
+        if (recovery->sets[i].place >> 32 < recovery->copied_below)
+            return local_set_knows_restores(sets);
+    }
+    return false;
+}
+
 /* A set's first checkpoint is durable before it sends anything. So an undamaged
  * log names every set that has run in its last generation. */
 void
@@ -87,6 +99,11 @@ recovered_judge(struct sets *sets, const struct ring_sets *table,
         sets->config.log(sets->config.log_context,
                          "replica sets: the commit log is damaged or out of "
                          "date; this node's copies will be repaired");
+    } else if (recovered_is_copy(sets)) {
+        sets->config.log(sets->config.log_context,
+                         "replica sets: the commit log was moved or restored, "
+                         "and may lack later writes; this node counts again "
+                         "once the other owners have answered");
     }
     sets->durable->ran_through = ran_through;
 }

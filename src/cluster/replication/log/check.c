@@ -126,9 +126,10 @@ check_last_resort(const struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *other = status_of(set, i);
 
-        losses += is_elector(set, i) &&
-                  (other->may_have_lost || other->is_damaged ||
-                   position_less(other->position, other->floor));
+        losses +=
+            is_elector(set, i) &&
+            ((other->may_have_lost && !other->is_restored) ||
+             other->is_damaged || position_less(other->position, other->floor));
     }
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *other = status_of(set, i);

@@ -192,6 +192,7 @@ durable_part(const struct set_status *status)
                                .position = status->position,
                                .floor = status->floor,
                                .may_have_lost = status->may_have_lost,
+                               .is_restored = status->is_restored,
                                .is_repairing = status->is_repairing,
                                .is_forked = status->is_forked,
                                .is_damaged = status->is_damaged};
@@ -241,9 +242,17 @@ rset_restore(struct rset *set, struct bytes checkpoint)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (i != set->options.self) set->owners[i].run = runs[i];
     }
+    set->remembered_run = runs[set->options.self];
     *set->own = durable_part(&status);
     set_copy_jump(set, status.position);
     return ERR_OK;
+}
+
+void
+rset_suspect_restore(struct rset *set)
+{
+    set->own->is_restored |= !set->own->may_have_lost;
+    set->own->may_have_lost = true;
 }
 
 int

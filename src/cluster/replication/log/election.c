@@ -54,7 +54,7 @@ is_better(const struct rset *set, const struct set_status *a,
         const struct set_status *status = &set->owners[i].status;
 
         if (!set_is_elector(set, i)) continue;
-        losses += status->may_have_lost || status->is_damaged ||
+        losses += set_status_is_loss(status) || status->is_damaged ||
                   position_less(status->position, status->floor);
     }
     if (a->is_damaged != b->is_damaged && losses < set->options.quorum)
@@ -414,7 +414,7 @@ begin_tenure(struct rset *set)
     set_copy_append(set, &first);
     set->first_index = first.position.index;
     if (!set->own->may_have_lost) return;
-    set->own->may_have_lost = false;
+    set->own->may_have_lost = set->own->is_restored = false;
     set_copy_save(set);
 }
 

@@ -212,6 +212,6 @@ set_follow_recover(struct rset *set)
         !is_tenure_confirmed(set))
         return;
     CHECK_RULES(set_check_recovery(set));
-    own->may_have_lost = false;
+    own->may_have_lost = own->is_restored = false;
     set_copy_save(set);
 }

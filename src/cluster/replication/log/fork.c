@@ -73,7 +73,7 @@ rset_outage(const struct rset *set)
         outage.awaits_owner |=
             set->owners[i].is_reachable && !set->owners[i].is_heard;
         if (!is_present(&set->owners[i])) continue;
-        losses += set_is_voter(set, i) && status->may_have_lost;
+        losses += set_is_voter(set, i) && set_status_is_loss(status);
         if (outage.acting == RSET_NO_OWNER ||
             acts_before(status, &set->owners[outage.acting].status))
             outage.acting = i;

@@ -38,7 +38,7 @@ set_losses_begin_tenure(struct rset *set, bool is_proven)
 
         /* An owner that has stopped in order still knows what it had. */
         if (!set->owners[i].is_accounted &&
-            (status->may_have_lost ||
+            (set_status_is_loss(status) ||
              position_less(set->own->position, status->floor)))
             set->lost |= 1U << i;
     }
@@ -58,7 +58,7 @@ rset_losses(struct rset *set)
         const struct set_owner *owner = &set->owners[i];
 
         if (LIKELY(owner->is_accounted)) continue;
-        present |= (uint32_t)owner->status.may_have_lost << i;
+        present |= (uint32_t)set_status_is_loss(&owner->status) << i;
         is_awaiting |= !owner->is_heard && !set_is_removed(set, i);
     }
     lost |= present | (is_awaiting ? set->last_lost : 0);

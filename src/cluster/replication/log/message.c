@@ -17,7 +17,8 @@ enum {
     CAN_FEED = 8192,
     FEEDER_UNIT = 16384,
     FED_UNIT = 16 * FEEDER_UNIT, /* times the mask may_be_fed */
-    ALL_FLAGS = 256 * FED_UNIT - 1
+    IS_RESTORED = 256 * FED_UNIT,
+    ALL_FLAGS = 2 * IS_RESTORED - 1
 };
 
 /* Far above any real index, and far from overflow. */
@@ -71,6 +72,7 @@ set_status_write(const struct set_status *status, struct buf *out)
                              (status->can_feed ? CAN_FEED : 0U) |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
+                             (status->is_restored ? IS_RESTORED : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
                              (status->has_declined ? HAS_DECLINED : 0U) |
                              (status->is_forked ? IS_FORKED : 0U) |
@@ -100,6 +102,7 @@ set_status_read(struct wire_reader *in)
     status.may_have_lost = flags & MAY_HAVE_LOST;
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
+    status.is_restored = flags & IS_RESTORED;
     status.is_damaged = flags & IS_DAMAGED;
     status.is_forked = flags & IS_FORKED;
     status.is_withholding = flags & IS_WITHHOLDING;
@@ -120,7 +123,7 @@ set_status_read(struct wire_reader *in)
     return status;
 }
 
-enum { HAS_LEASE = 8 }; /* added to a message's kind */
+enum { HAS_LEASE = 8, HAS_EARLIER_RUN = 16 }; /* added to a message's kind */
 
 static void
 write_lease(const struct set_lease_status *lease, struct buf *out)
@@ -155,8 +158,11 @@ set_message_write(const struct set_message *message, uint32_t owners,
     for (uint32_t i = 0; i < owners; i++)
         wire_put_varint(out, message->runs[i]);
     set_status_write(&message->status, out);
-    wire_put_varint(out, message->kind + (has_lease ? HAS_LEASE : 0U));
+    wire_put_varint(out,
+                    message->kind + (has_lease ? HAS_LEASE : 0U) +
+                        (message->earlier_run != 0 ? HAS_EARLIER_RUN : 0U));
     if (has_lease) write_lease(&message->status.lease, out);
+    if (message->earlier_run != 0) wire_put_varint(out, message->earlier_run);
 }
 
 bool
@@ -170,10 +176,11 @@ set_message_read(struct bytes bytes, uint32_t owners,
     for (uint32_t i = 0; i < owners; i++)
         message->runs[i] = wire_varint(&in);
     message->status = set_status_read(&in);
-    kind = read_at_most(&in, HAS_LEASE + SET_BODY_CHECK);
+    kind = read_at_most(&in, HAS_EARLIER_RUN + HAS_LEASE + SET_BODY_CHECK);
     if (kind % HAS_LEASE > SET_BODY_CHECK || message->status.feeder > owners)
         return false;
-    if (kind >= HAS_LEASE) read_lease(&in, owners, &message->status.lease);
+    if (kind & HAS_LEASE) read_lease(&in, owners, &message->status.lease);
+    message->earlier_run = kind & HAS_EARLIER_RUN ? wire_varint(&in) : 0;
     message->kind = (enum set_body)(kind % HAS_LEASE);
     message->body = wire_rest(&in);
     return wire_is_done(&in);

@@ -51,6 +51,7 @@ struct set_status {
     enum set_role
         leader; /* of the promise's holder, if reachable and at work */
     bool may_have_lost, is_repairing, is_stopping;
+    bool is_restored;    /* may_have_lost, only because its files may be old */
     bool is_damaged;     /* it lacks keys that its position includes */
     bool is_forked;      /* is_repairing, but only provisional writes differ */
     bool is_withholding; /* it must deliver those before it is repaired */
@@ -75,7 +76,7 @@ set_status_has_same_flags(const struct set_status *a,
         SIZE = offsetof(struct set_status, awaited_priority) + 1 - FROM
     };
 
-    static_assert(SIZE == 2 * sizeof(enum set_role) + 13, "no padding");
+    static_assert(SIZE == 2 * sizeof(enum set_role) + 14, "no padding");
     return memcmp((const char *)a + FROM, (const char *)b + FROM, SIZE) == 0;
 }
 
@@ -90,6 +91,7 @@ enum set_body {
 struct set_message {
     uint64_t sequence;              /* counts the sender's messages on a link */
     uint64_t runs[RING_OWNERS_MAX]; /* each owner's last known run */
+    uint64_t earlier_run; /* the receiver's, known before that one; 0: none */
     struct set_status status;
     enum set_body kind;
     struct bytes body;

@@ -156,12 +156,16 @@ set_peers_has_news(const struct rset *set, uint32_t to)
 }
 
 static NOINLINE void
-write_whole_head(struct rset *set, uint64_t sequence,
+write_whole_head(struct rset *set, const struct set_owner *to,
                  const struct set_status *status, enum set_body kind)
 {
+    const struct rset_host *host = set->options.host;
     struct set_message message = {
-        .sequence = sequence, .status = *status, .kind = kind};
+        .sequence = to->sent, .status = *status, .kind = kind};
 
+    if (to->earlier_run != 0 && host->may_name_runs != NULL &&
+        host->may_name_runs(set->options.context))
+        message.earlier_run = to->earlier_run;
     for (uint32_t i = 0; i < set->options.owners; i++)
         message.runs[i] = set->owners[i].run;
     set_message_write(&message, set->options.owners, &set->head);
@@ -183,7 +187,7 @@ write_head(struct rset *set, uint32_t to, enum set_body kind)
     if (!owner->takes_delta || owner->must_tell || kind != SET_BODY_ENTRIES ||
         !set_delta_write(set->options.run, owner->sent, &owner->told, &status,
                          &set->head)) {
-        write_whole_head(set, owner->sent, &status, kind);
+        write_whole_head(set, owner, &status, kind);
         owner->takes_delta = true;
     }
     owner->told = status;
@@ -245,6 +249,7 @@ learn_runs(struct rset *set, const uint64_t *runs)
             set_is_removed(set, i))
             continue;
         *owner = (struct set_owner){.run = runs[i],
+                                    .earlier_run = owner->run,
                                     .is_reachable = owner->is_reachable,
                                     .must_tell = true,
                                     .sent = owner->sent,
@@ -267,12 +272,26 @@ is_source(const struct rset *set, uint32_t from,
     return status->role == SET_PRIMARY && status->promise == set->own->promise;
 }
 
+/* Every run saves before it sends. So if another owner knows a run that our
+ * checkpoint does not, we have started from older files. A primary has been
+ * elected already, and nothing can take that back. */
+static void
+notice_forgotten_run(struct rset *set, uint64_t run)
+{
+    if (run <= set->remembered_run || run >= set->options.run) return;
+    set->remembered_run = set->options.run;
+    if (set->own->role == SET_PRIMARY) return;
+    rset_suspect_restore(set);
+    set_copy_save(set);
+}
+
 static bool
 hear(struct rset *set, uint32_t from, const struct set_message *message)
 {
     struct set_owner *owner = &set->owners[from];
 
     learn_runs(set, message->runs);
+    notice_forgotten_run(set, message->earlier_run);
     if (message->runs[set->options.self] > set->options.run)
         set->later_run = message->runs[set->options.self];
     if (message->runs[from] != owner->run ||

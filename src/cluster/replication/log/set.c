@@ -175,6 +175,8 @@ rset_start(struct rset *set, enum rset_start how)
     own->is_repairing |= how == RSET_UNFILLED;
     own->is_forked &= own->is_repairing && !own->is_damaged;
     own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
+    own->is_restored &= how != RSET_TRUNCATED && how != RSET_DAMAGED;
+    if (own->may_have_lost) set->remembered_run = set->options.run;
     set_copy_save(set);
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].must_tell = true;
@@ -689,6 +691,7 @@ rset_info(const struct rset *set)
         .commit = own->commit,
         .seal = set->sessions.seal,
         .may_have_lost = own->may_have_lost,
+        .is_restored = own->is_restored,
         .is_repairing = own->is_repairing,
         .may_lag = set_may_lag(set),
         .is_whole = set_status_is_whole(own),

@@ -69,6 +69,9 @@ struct rset_host {
     /* rset_lease() may have changed, and rset_lease_tick() is needed. No read
      * may begin under the earlier lease once this returns. */
     void (*lease_changed)(void *context);
+
+    /* Optional. Return true if all owners can read a message's earlier run. */
+    bool (*may_name_runs)(void *context);
 };
 
 /* table.h provides these for all sets of a node. */
@@ -128,6 +131,9 @@ WARN_UNUSED int rset_replay(struct rset *set, struct bytes header);
  * `base` is not zero, and differs if any of the seals does. With RSET_UNFILLED
  * its tenure is 0, and its index only ranks the copies that are not whole. */
 void rset_inherit(struct rset *set, struct position base);
+/* Before rset_start(): the state may be from a copy of this owner's files,
+ * which it has since gone beyond. See "Restored copies". */
+void rset_suspect_restore(struct rset *set);
 /* All other owners start as unreachable. */
 void rset_start(struct rset *set, enum rset_start how);
 void rset_checkpoint(const struct rset *set, struct buf *out);
@@ -410,6 +416,7 @@ struct rset_info {
     uint64_t commit;
     struct position seal; /* zero if the log has none */
     bool may_have_lost;
+    bool is_restored; /* that is the only reason for may_have_lost */
     bool is_repairing;
     bool may_lag;  /* it is a learner, or its entries may be delayed */
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */

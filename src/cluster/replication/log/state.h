@@ -65,7 +65,8 @@ struct set_feeding {
 struct set_owner {
     struct set_status status; /* its latest; zeroed unless `is_heard` */
     uint64_t run;
-    bool is_heard; /* in that run, and after it learned of our run */
+    uint64_t earlier_run; /* the one that we knew before; not saved */
+    bool is_heard;        /* in that run, and after it learned of our run */
     bool is_reachable;
     bool is_accounted; /* losses.c; a restart or removal clears it */
     uint64_t received; /* the sequence of its last message */
@@ -106,6 +107,7 @@ struct rset {
     uint64_t past_commits[SET_BEHIND_TICKS]; /* by tick, the oldest first */
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;
+    uint64_t remembered_run; /* the last of ours that this copy accounts for */
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
 
     /* At a primary; see rset_note_disk(). */
@@ -230,6 +232,13 @@ set_status_is_whole(const struct set_status *status)
 {
     return !status->may_have_lost && !status->is_repairing &&
            !position_less(status->position, status->floor);
+}
+
+/* Most restored copies have only been moved, and lack nothing. */
+static inline bool
+set_status_is_loss(const struct set_status *status)
+{
+    return status->may_have_lost && !status->is_restored;
 }
 
 /* Return true at a follower that passes the log on to this neighbour. */

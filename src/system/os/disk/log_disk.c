@@ -5,6 +5,7 @@
 #include "system/os/disk/log_btrfs.h"
 #include "system/os/disk/log_disk_state.h"
 #include "system/os/disk/log_manifest.h"
+#include "system/os/disk/log_origin.h"
 #include "system/os/disk/log_pages.h"
 #include "system/os/disk/log_reads.h"
 #include "system/os/disk/snapshot_dir.h"
@@ -502,6 +503,7 @@ remove_snapshot(int data_fd, const char *name)
     while ((entry = readdir(dir)) != NULL) {
         if ((log_disk_id(entry->d_name) != 0 || is_note(entry->d_name) ||
              strcmp(entry->d_name, LOG_DISK_CATALOG) == 0 ||
+             strcmp(entry->d_name, LOG_ORIGIN_FILE) == 0 ||
              strncmp(entry->d_name, LOG_MANIFEST_FILE,
                      strlen(LOG_MANIFEST_FILE)) == 0) &&
             unlinkat(fd, entry->d_name, 0) < 0)

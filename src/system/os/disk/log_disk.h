@@ -6,6 +6,7 @@
  *                                           are not touched
  *   <directory>/kept, unsafe, tier, implied enum log_disk_note
  *   <directory>/kula.manifest               log_manifest.h
+ *   <directory>/kula.origin                 log_origin.h
  *   <directory>/../snapshot/                links to all segments, when asked
  *                                           and to the node's kula.catalog
  */

@@ -696,6 +696,19 @@ cross_timer(struct coord *coord, struct op *op)
     return outcome_none();
 }
 
+void
+cross_wake_publishers(struct coord *coord)
+{
+    uint64_t progress = lanes_progress(coord->env->shared->hub);
+
+    if (LIKELY(progress == coord->cross_progress)) return;
+    coord->cross_progress = progress;
+    for (struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->cross != NULL && op->cross->is_publishing)
+            op_set_timer(coord, op, 0);
+    }
+}
+
 /* A node that is loading leaves it to a peer. */
 static struct outcome
 pass_on(struct coord *coord, struct routing *routing, struct cmd_call *call)

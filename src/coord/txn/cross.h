@@ -22,6 +22,8 @@ cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call);
 WARN_UNUSED struct outcome cross_resume(struct coord *coord, struct op *op);
 /* The op's timer has fired. */
 WARN_UNUSED struct outcome cross_timer(struct coord *coord, struct op *op);
+/* Fire the timers of the transactions whose messages may have arrived. */
+void cross_wake_publishers(struct coord *coord);
 /* Return the op of the transaction, or NULL if the nest is a local one. */
 const struct op *cross_op_of(struct nest *nest);
 /* Unwind all transactions, and free the fibers. */

@@ -216,7 +216,9 @@ cross_commit_publish(struct cross *cross)
         return;
     sent = hub_send(hub, buf_bytes(&cross->outbox), route);
     item_filter(&cross->outbox, 0, ~route.types);
+    cross->is_publishing = true;
     while (cross_is_running(cross) &&
            !hub_has_arrived(hub, env->worker, &sent.receipt, HUB_WAIT_HEALTHY))
         cross_sleep(cross, 1);
+    cross->is_publishing = false;
 }

@@ -136,6 +136,7 @@ struct cross {
     struct fiber *fiber;
     struct parts *round; /* yielded, and not yet the op's */
     bool is_asleep, is_cancelled;
+    bool is_publishing; /* it sleeps until its messages have arrived */
     int64_t renew_ms;
     uint64_t slice_us, slice_ticks, slice_work;
 

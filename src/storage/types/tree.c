@@ -712,6 +712,44 @@ fills_its_room(const struct tree *tree, const struct tree_cursor *cursor,
            starts_leaf(tree, cursor, size);
 }
 
+static bool
+has_spare_room(const struct leaf *leaf, size_t size)
+{
+    return leaf != NULL && tree_node_is_private(&leaf->node) &&
+           sizeof(*leaf) + leaf->size + size + 2 <= leaf->room;
+}
+
+/* A new leaf at either end of a long tree will probably grow as large as its
+ * full neighbour. Growing there in steps would copy it for most entries. */
+static size_t
+first_size(const struct tree *tree, const struct tree_cursor *cursor,
+           size_t size)
+{
+    const struct leaf *full = cursor->leaf;
+
+    if (cursor->depth < 2 || full->node.count == 1 ||
+        size > tree->leaf_bytes / 2)
+        return size + 2;
+    return max_u64(size + 2, full->size);
+}
+
+/* Replace the caller's reference to a leaf that takes no more entries by one to
+ * a leaf that is neither borrowed nor larger than it must be. */
+static struct leaf *
+finish_leaf(struct pool *pool, struct leaf *leaf)
+{
+    struct leaf *fitted;
+
+    if (leaf->node.refs == 0) return leaf_reserve(pool, leaf, 0);
+    if (!tree_node_is_private(&leaf->node) || leaf->size > TREE_LEAF_LARGE ||
+        pool_good_size(pool, sizeof(*leaf) + leaf->size) >= leaf->room)
+        return leaf;
+    fitted = leaf_reserve(pool, NULL, leaf->size);
+    leaf_append(fitted, leaf, 0);
+    leaf_release(pool, leaf);
+    return fitted;
+}
+
 bool
 tree_insert(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
             const struct bytes *parts, uint32_t count)
@@ -735,24 +773,26 @@ tree_insert(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
                !fills_its_room(tree, cursor, size))) {
         size_t had = cursor->leaf != NULL ? cursor->leaf->size : 0;
 
-        if (!own_leaf(tree, pool, cursor, had + size + 2)) return false;
+        if (!has_spare_room(cursor->leaf, size) &&
+            !own_leaf(tree, pool, cursor, had + size + 2))
+            return false;
         gather(leaf_insert(cursor->leaf, cursor->index, (uint32_t)size), parts,
                count);
         add_count(tree, cursor, 1, (int64_t)size);
         if (cursor->index == 0) update_prefix(tree, cursor, cursor->depth);
         return true;
     }
-    leaf = leaf_reserve(pool, NULL, size + 2);
+    leaf = leaf_reserve(pool, NULL, first_size(tree, cursor, size));
     if (leaf == NULL) return false;
     gather(leaf_insert(leaf, 0, (uint32_t)size), parts, count);
     add_count(tree, cursor, 1, (int64_t)size);
     if (cursor->index == 0) { /* the old leaf follows the new one */
         *link_at(tree, cursor, cursor->depth) = &leaf->node;
         update_prefix(tree, cursor, cursor->depth);
-        leaf = cursor->leaf;
-        if (leaf->node.refs == 0) leaf = leaf_reserve(pool, leaf, 0);
-    } else if (cursor->leaf->node.refs == 0) {
-        (void)own_leaf(tree, pool, cursor, 0);
+        leaf = finish_leaf(pool, cursor->leaf);
+    } else {
+        cursor->leaf = finish_leaf(pool, cursor->leaf);
+        *link_at(tree, cursor, cursor->depth) = &cursor->leaf->node;
     }
     attach(tree, pool, cursor, &leaf->node);
     return true;

@@ -694,6 +694,43 @@ CASE(model, a_queue_of_constant_length_uses_constant_memory)
     model_free(model);
 }
 
+/* Return how often the list's memory changed. */
+static uint32_t
+push_many(struct model *model, bool is_left, size_t size, uint32_t count)
+{
+    static const char value[4000];
+    struct collection *list = &model->primary;
+    uint32_t changes = 0;
+
+    while (count-- > 0) {
+        uint64_t before = pool_bytes(&model->pool);
+
+        collection_insert(list, is_left ? 0 : list->elements.count,
+                          bytes_of(value, size));
+        changes += pool_bytes(&model->pool) != before;
+    }
+    return changes;
+}
+
+CASE(model, a_long_list_allocates_each_leaf_once_and_leaves_no_gaps)
+{
+    for (int is_left = 0; is_left < 2; is_left++) {
+        struct model *model = model_new(TYPE_LIST, 0, false);
+        const struct tree *tree = &model->primary.elements;
+
+        (void)push_many(model, is_left, 100, 2000);
+        cr_assert(lt(u32, push_many(model, is_left, 100, 2000), 2000 / 20));
+        /* Some large elements end a leaf that has only just begun. */
+        for (uint32_t i = 0; i < 200; i++) {
+            (void)push_many(model, is_left, 100, 20 + i % 40);
+            (void)push_many(model, is_left, 4000, 1);
+        }
+        cr_assert(tree_ok(tree, false));
+        cr_assert(lt(u64, pool_bytes(&model->pool), tree->bytes * 9 / 8));
+        model_free(model);
+    }
+}
+
 /* As for a move or a transaction, which must be able to roll back. */
 CASE(model, writes_with_snapshots_leave_no_growing_garbage)
 {

@@ -361,7 +361,7 @@ put_changes(struct store *store, const struct store_key *key,
 
     while (!wire_is_done(&reader)) {
         if (!change_set_read(&reader, &set) || !has_base(store, key, &set) ||
-            collection_changes_apply(store, key, set.whole, wall_ms) !=
+            collection_changes_apply_from(store, key, &set, &reader, wall_ms) !=
                 STORE_STORED)
             return false;
     }

@@ -315,6 +315,40 @@ captured_write(struct world *world, uint32_t name)
     return changes;
 }
 
+CASE(collections, a_run_of_change_sets_applies_up_to_its_first_gap)
+{
+    struct world world;
+    struct buf whole = {0}, gapped = {0};
+    uint64_t before_gap = 0;
+
+    begin(&world, 30, 0);
+    for (uint32_t i = 0; i < 20; i++) {
+        struct buf one;
+
+        if (i == 10)
+            before_gap =
+                contents_digest(world.stores[0], &world.key, world.wall_ms);
+        one = captured_write(&world, i);
+        buf_must_add(&whole, one.data, one.used);
+        if (i != 10) buf_must_add(&gapped, one.data, one.used);
+        buf_deinit(&one);
+    }
+    cr_expect(collection_changes_apply(world.stores[2], &world.key,
+                                       buf_bytes(&gapped),
+                                       world.wall_ms) == STORE_LACKING);
+    cr_expect(contents_digest(world.stores[2], &world.key, world.wall_ms) ==
+              before_gap);
+    for (uint32_t i = 1; i < OWNERS; i++) {
+        cr_expect(collection_changes_apply(world.stores[i], &world.key,
+                                           buf_bytes(&whole),
+                                           world.wall_ms) == STORE_STORED);
+        cr_expect(are_equal(&world, world.stores[0], world.stores[i]));
+    }
+    buf_deinit(&whole);
+    buf_deinit(&gapped);
+    end(&world);
+}
+
 CASE(collections, a_change_set_applies_only_to_its_base)
 {
     struct world world;

@@ -4,6 +4,7 @@
 #include "storage/store/collections/collection_entry.h"
 #include "storage/store/collections/collection_view.h"
 #include "storage/store/collections/last_edit.h"
+#include "storage/store/counts.h"
 #include "storage/store/entry.h"
 #include "storage/store/fetch.h"
 #include "storage/store/lookup.h"
@@ -100,10 +101,60 @@ drop_damaged(struct store *store, const struct store_key *key,
     entry_drop(store, found, object, key->hash, wall_ms);
 }
 
+/* Return true if a change set needs no undo, and changes nothing that is kept
+ * outside its collection. */
+static bool
+is_simple(const struct change_set *set)
+{
+    return set->mode == CHANGE_FENCED && set->type != TYPE_BYTES &&
+           !set->is_renewal && set->whole.size <= SAFE_BYTES;
+}
+
+/* `set` has just been applied. Read the next change set if it can follow before
+ * the entry is updated. */
+static bool
+read_sequel(struct wire_reader *rest, const struct collection *collection,
+            const struct change_set *set, struct change_set *next)
+{
+    struct wire_reader reader = *rest;
+
+    if (wire_is_done(rest) || !is_simple(set) || collection->overlay != NULL ||
+        collection->elements.count == 0 || !change_set_read(&reader, next) ||
+        !is_simple(next) || !change_set_fits(next, collection))
+        return false;
+    *rest = reader;
+    return true;
+}
+
+/* A pipeline sends many change sets for one key. Each is logged, but the entry
+ * is rewritten only for the last. */
+static enum store_outcome
+apply_sequels(struct store *store, const struct store_key *key,
+              struct found *found, struct change_set set,
+              struct wire_reader *rest, int64_t wall_ms)
+{
+    const struct object *object = place_object(found->place);
+    struct collection *collection = object_indirect(object).collection;
+    struct change_set next;
+
+    for (; read_sequel(rest, collection, &set, &next); set = next) {
+        counts_add_change(store, key->slot);
+        if (store->observer != NULL)
+            store->observer->change(store, key->slot, object, set.whole);
+        store_learn(store, key->slot, next.stamp);
+        if (!change_set_apply(&next, collection, STAMP_NEVER)) {
+            drop_damaged(store, key, found, wall_ms);
+            return STORE_FULL;
+        }
+    }
+    collection_entry_update(store, found, key, set.whole);
+    return STORE_STORED;
+}
+
 static enum store_outcome
 apply_in_place(struct store *store, const struct store_key *key,
                struct found *found, const struct change_set *set,
-               struct stamp repaired, int64_t wall_ms)
+               struct wire_reader *rest, struct stamp repaired, int64_t wall_ms)
 {
     struct collection *collection =
         object_indirect(place_object(found->place)).collection;
@@ -115,8 +166,7 @@ apply_in_place(struct store *store, const struct store_key *key,
     if (has_undo) layout_share(&undo, collection);
     if (change_set_apply(set, collection, repaired)) {
         if (has_undo) layout_deinit(&undo);
-        collection_entry_update(store, found, key, set->whole);
-        return STORE_STORED;
+        return apply_sequels(store, key, found, *set, rest, wall_ms);
     }
     if (has_undo) {
         layout_deinit(collection);
@@ -129,9 +179,10 @@ apply_in_place(struct store *store, const struct store_key *key,
     return STORE_FULL;
 }
 
-static enum store_outcome
-apply_one(struct store *store, const struct store_key *key,
-          const struct change_set *set, int64_t wall_ms)
+enum store_outcome
+collection_changes_apply_from(struct store *store, const struct store_key *key,
+                              const struct change_set *set,
+                              struct wire_reader *rest, int64_t wall_ms)
 {
     struct found found = lookup_key(store, key);
     struct stamp repaired = STAMP_NEVER;
@@ -151,7 +202,7 @@ apply_one(struct store *store, const struct store_key *key,
     if (set->is_renewal && !store->is_filling)
         edited_ms = last_edit_ms(store, key, place_object(found.place));
     if (view.collection != &view.local) {
-        is_stored = apply_in_place(store, key, &found, set, repaired,
+        is_stored = apply_in_place(store, key, &found, set, rest, repaired,
                                    wall_ms) == STORE_STORED;
     } else {
         is_busy =
@@ -175,9 +226,11 @@ collection_changes_apply(struct store *store, const struct store_key *key,
     struct change_set set;
 
     while (reader.at < reader.end) {
-        enum store_outcome outcome = change_set_read(&reader, &set)
-                                         ? apply_one(store, key, &set, wall_ms)
-                                         : STORE_FULL;
+        enum store_outcome outcome =
+            change_set_read(&reader, &set)
+                ? collection_changes_apply_from(store, key, &set, &reader,
+                                                wall_ms)
+                : STORE_FULL;
 
         if (outcome != STORE_STORED && outcome != STORE_COVERED) return outcome;
         if (outcome == STORE_STORED) result = outcome;

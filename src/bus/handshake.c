@@ -11,9 +11,9 @@
  * that a proof cannot be sent back to its maker, the offered versions so that
  * nobody between the two can talk them down to an older one.
  *
- * Without a ring secret, a stranger could listen at a seed's address, pass the
- * handshake on to a member, and then use the open link. So proofs for a
- * stranger also cover the connection's addresses.
+ * On loopback, a stranger could listen at a seed's address, pass the handshake
+ * on to a member, and then use the open link. So proofs for a stranger also
+ * cover the connection's addresses. Between machines, NAT may change those.
  *
  * Two ends with one id are let through, if they are two processes: which of
  * them is to go is for those to say who know the ring (member/).
@@ -31,7 +31,7 @@
 #include <stdio.h>
 
 /* Handshake versions. A node with link_keys or secrets offers the one with more
- * keys, and a node with link_keys also the one with addresses. */
+ * keys, and a node on loopback also the one with addresses. */
 enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS, VERSION_ENDS };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
 static_assert((int)KEY_COUNT == SECRETS_COUNT, "secrets take the keys' places");
@@ -53,7 +53,8 @@ static const struct node_id nobody;
 static uint8_t
 highest_version(const struct link *link)
 {
-    if (link->ring->keys != NULL) return VERSION_ENDS;
+    if (link->ring->keys != NULL || link->ring->is_loopback)
+        return VERSION_ENDS;
     return link->ring->secrets != NULL ? VERSION_MORE_KEYS : VERSION_LOWEST;
 }
 
@@ -139,10 +140,9 @@ proof_key(const struct link *link, enum key key, char buffer[LINK_SECRET_MAX])
     struct link_keys *keys = link->ring->keys;
     size_t size;
 
-    /* The seed stands in for the keys that do not admit a stranger. */
-    if (keys != NULL && link->party.is_stranger &&
-        !(key == KEY_PASSWORD && link->party.may_use_password))
-        key = KEY_SEED;
+    /* Whichever side proved a password first, a stranger could take the other
+     * side, and then test guesses against that proof. */
+    if (keys != NULL && link->party.is_stranger) key = KEY_SEED;
     if (key == KEY_SECRET || keys == NULL)
         return secrets_key(link->ring, key, buffer);
     size = key == KEY_SEED ? sizeof(keys->seed) : sizeof(keys->password);

@@ -54,14 +54,13 @@ struct link_keys {
     char password[64]; /* hash of the requirepass in force, for new nodes */
 };
 
-/* Who has the other end of a link that uses link_keys. A stranger is any
- * process that is not known to run under this node's account. It must prove the
- * seed or an adequate password, because the other keys may be empty or revoked.
- * The loop and the node fill this in before the handshake gets input. */
+/* Who has the other end of a link on loopback. A stranger is any process that
+ * is not known to run under this node's account. Without a ring secret it must
+ * prove the seed, because the other keys may be empty, revoked or guessable.
+ * The loop fills this in before the handshake gets input. */
 struct link_party {
     bool is_checked, is_stranger;
     bool has_other_account;        /* it is a stranger on this machine */
-    bool may_use_password;         /* a client could do anything with it */
     uint8_t ends[LINK_ENDS_BYTES]; /* of a stranger's connection, or zeros */
 };
 
@@ -73,6 +72,7 @@ struct link_ring {
     uint8_t secret[LINK_SECRET_MAX];
     uint32_t secret_bytes;
     bool lacks_secret;       /* no ring secret is configured */
+    bool is_loopback;        /* the bus listens and is announced only there */
     struct link_keys *keys;  /* NULL if it has a ring secret */
     struct secrets *secrets; /* bus/secrets.h; NULL: `secret` cannot change */
     struct node_id self;

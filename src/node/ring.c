@@ -59,8 +59,12 @@ ring_log(struct ring *ring, const char *line)
 static const char *
 refusal_advice(const struct link *link)
 {
-    if (link->refusal != LINK_REFUSED_SECRET || !link->ring->lacks_secret)
-        return "";
+    if (link->refusal != LINK_REFUSED_SECRET) return "";
+    if (!link->ring->lacks_secret)
+        return link->party.has_other_account
+                   ? "; if the secrets are equal, a proxy under another "
+                     "account is in between, which needs tls-cluster"
+                   : "";
     if (link->party.has_other_account)
         return "; it runs under another account, so run both nodes under one, "
                "or give them the same ring-secret";

@@ -3,6 +3,9 @@
 The "guest" nodes here run under a second account."""
 
 import os
+import socket
+import subprocess
+import sys
 
 import pytest
 
@@ -13,8 +16,21 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 ci, full = pytest.mark.ci, pytest.mark.full
 GUEST = 10001
 PASSWORD = "--requirepass", "a-long-password"
+SECRET = "--ring-secret", "s" * 16
 APP = "--user", "app", "on", ">app", "~*", "&*", "+@all"
 REFUSAL = "it runs under another account"
+PROXY = """
+import select, socket, sys
+listener = socket.socket(fileno=0)
+while True:
+    with listener.accept()[0] as near, socket.create_connection(
+            ("127.0.0.1", int(sys.argv[1]))) as far:
+        while True:
+            end = select.select([near, far], [], [])[0][0]
+            if not (data := end.recv(4096)):
+                break
+            (far if end is near else near).sendall(data)
+"""
 
 
 def start_as_guest(node, server=SERVER):
@@ -71,58 +87,48 @@ def test_a_node_does_not_link_to_a_guest_at_its_seed(make_node, old):
 
 
 @ci
-@pytest.mark.parametrize("command", [
-    "CONFIG SET requirepass another-password",
-    "ACL SETUSER default off",
-    "ACL SETUSER default -@admin",
-    "ACL SETUSER default resetkeys ~public:*",
-    "ACL SETUSER default >own-password",
-])
-def test_a_password_that_lost_its_rights_admits_no_guest(make_node, command):
+def test_a_password_admits_no_guest(make_node):
+    """Its proof would let any account guess the password offline."""
     owner = as_app(make_node(*PASSWORD, *APP)).start()
-    owner.call(*command.split())
     expect_refusal(owner, start_as_guest(make_node(*PASSWORD, *seed(owner))))
 
 
 @ci
-def test_a_password_does_not_replace_a_certificate(make_node, authority):
-    owner = as_app(authority.secure(
-        make_node(*PASSWORD, *APP, "--tls-auth-clients", "no"))).start()
-    owner.call("CONFIG", "SET", "tls-auth-clients", "yes")
-    expect_refusal(owner, start_as_guest(make_node(*PASSWORD, *seed(owner))))
-
-
-@ci
-@pytest.mark.parametrize("options", [
-    ["--rename-command", "FLUSHALL", ""],
-    ["--port", 0, "--unixsocket", "socket", "--unixsocketperm", 700],
-], ids=["rename-command", "unixsocket"])
-def test_a_password_does_not_replace_other_protection(make_node, options):
-    owner = make_node(*PASSWORD, *options)
-    owner.options += ["--bus-port", owner.bus_port]
-    owner.start(wait=False)
-    start_as_guest(make_node(*PASSWORD, *seed(owner)))
-    wait_for(lambda: REFUSAL in owner.log(), "a refusal")
-
-
-@ci
-@pytest.mark.parametrize("key", [PASSWORD, ("--ring-secret", "s" * 16)],
-                         ids=["password", "secret"])
-def test_a_guest_joins_with_a_key_and_stays_a_member(make_node, key):
-    owner = as_app(make_node(*key, *APP)).start()
+def test_a_guest_joins_with_the_secret_and_stays_a_member(make_node):
+    owner = make_node(*SECRET).start()
     owner.call("SET", "key", "value")
-    guest = start_as_guest(as_app(make_node(*key, *APP, *seed(owner))))
+    guest = start_as_guest(make_node(*SECRET, *seed(owner)))
     assert wait_for(lambda: guest.call("GET", "key")) == "value"
-    owner.call("ACL", "SETUSER", "default", "off")
     guest.stop()
     start_as_guest(guest)
     wait_for(lambda: guest.call("SET", "key", "new"))
     assert owner.call("GET", "key") == "new"
 
 
+@ci
+def test_a_guests_proxy_gets_no_link_despite_a_secret(make_node):
+    owner = make_node(*SECRET).start()
+    with socket.create_server(("127.0.0.1", 0)) as listener, subprocess.Popen(
+            [sys.executable, "-c", PROXY, str(owner.bus_port)], cwd="/",
+            stdin=listener, user=GUEST) as proxy:
+        try:
+            other = make_node(*SECRET, "--ring-seeds",
+                              f"127.0.0.1:{listener.getsockname()[1]}")
+            other.start(wait=False)
+            wait_for(lambda: "a proxy under another account" in other.log())
+            assert len(owner.call("KULA.NODES")) == 1
+        finally:
+            proxy.kill()
+
+
 @full
-def test_an_open_ring_of_two_accounts_upgrades_and_rolls_back(make_ring):
-    old, ring = old_server(LATEST), make_ring(3, "--appendonly", "yes")
+@pytest.mark.parametrize("key", [(), PASSWORD, SECRET],
+                         ids=["open", "password", "secret"])
+def test_a_ring_of_two_accounts_upgrades_and_rolls_back(make_ring, key):
+    old, ring = old_server(LATEST), make_ring(3, "--appendonly", "yes", *key)
+    for node in ring if key == PASSWORD else []:
+        node.client_options.update(password=PASSWORD[1])
+        node.ctl_options += ["-a", PASSWORD[1]]
 
     def start(node, server):
         if node is ring[1]:

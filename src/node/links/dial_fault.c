@@ -33,7 +33,10 @@ cause_of(const struct bus_link *link, bool has_worked)
     case LINK_REFUSED_NONE: break;
     case LINK_REFUSED_SELF: return DIAL_FINE;
     case LINK_REFUSED_SECRET:
-        return link->link.party.has_other_account ? DIAL_ACCOUNT : DIAL_SECRET;
+        return link->link.party.has_other_account &&
+                       link->link.ring->lacks_secret
+                   ? DIAL_ACCOUNT
+                   : DIAL_SECRET;
     case LINK_REFUSED_RING: return DIAL_RING_NAME;
     case LINK_REFUSED_ID: return DIAL_OTHER_NODE;
     case LINK_REFUSED_FORMAT: return DIAL_NOT_BUS;

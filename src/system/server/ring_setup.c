@@ -480,6 +480,15 @@ check_secret(const struct ring_setup *setup, const struct bus *bus)
     return ERR_STATE;
 }
 
+static bool
+is_loopback(const struct member_facts *facts, const struct bus *bus)
+{
+    union socket_end end;
+
+    return listeners_public_bus(bus->loops) == NULL &&
+           socket_parse(facts->host, &end) && socket_is_loopback(&end);
+}
+
 void
 ring_setup_source(const struct settings *settings, struct loops *loops)
 {
@@ -526,6 +535,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (err == ERR_OK) err = load_saved(setup);
     if (err == ERR_OK)
         err = fill_facts(&setup->ring.member.facts, settings, &bus);
+    link->is_loopback = is_loopback(&setup->ring.member.facts, &bus);
     if (err == ERR_OK) err = fill_members(setup, settings, identity);
     setup->has_bus = err == ERR_OK;
     if (setup->has_bus) {

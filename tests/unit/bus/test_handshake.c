@@ -526,22 +526,26 @@ opens_between(struct link_keys keys[2], const struct link_party parties[2])
     return opens;
 }
 
-CASE(handshake, a_stranger_needs_the_seed_or_an_adequate_password)
+/* A proof of the password would let the other side test guesses offline. */
+CASE(handshake, a_stranger_needs_the_seed_and_sees_no_proof_of_the_password)
 {
-    for (uint32_t row = 0; row < 16; row++) {
-        bool same_seed = row & 1, same_password = row & 2;
-        bool is_adequate = row & 4, is_answerer = row & 8;
-        struct link_keys keys[2] = {{.seed = {1}, .password = "a"},
-                                    {.seed = {same_seed ? 1 : 2},
-                                     .password = {same_password ? 'a' : 'b'}}};
-        struct link_party parties[2] = {0};
+    for (uint32_t row = 0; row < 4; row++) {
+        bool same_seed = row & 1, is_answerer = row & 2;
+        struct link_keys keys[2] = {
+            {.seed = {1}, .password = "a"},
+            {.seed = {same_seed ? 1 : 2}, .password = "a"}};
+        struct pair pair;
 
+        pair_init(&pair);
+        pair.caller_ring.keys = &keys[0];
+        pair.answerer_ring.keys = &keys[1];
         /* The other side takes any key, as release 1.0 does. */
-        parties[is_answerer].is_stranger = true;
-        parties[is_answerer].may_use_password = is_adequate;
-        cr_expect(opens_between(keys, parties) ==
-                      (same_seed || (same_password && is_adequate)),
-                  "%u", row);
+        (is_answerer ? &pair.answerer : &pair.caller)->party.is_stranger = true;
+        link_start(&pair.caller, 0, PAIR_WALL_MS);
+        pair_carry(&pair);
+        cr_expect(same_seed == pair.caller.is_challenged, "%u", row);
+        cr_expect(same_seed == (pair.answerer.state == LINK_OPEN), "%u", row);
+        pair_deinit(&pair);
     }
 }
 
@@ -554,6 +558,28 @@ CASE(handshake, a_stranger_cannot_pass_on_the_proofs_of_members)
     cr_expect(opens_between(keys, parties));
     parties[1].ends[LINK_ENDS_BYTES - 1] = 1;
     cr_expect(not(opens_between(keys, parties)));
+}
+
+CASE(handshake, with_a_secret_only_a_ring_on_loopback_compares_the_ends)
+{
+    for (uint32_t row = 0; row < 8; row++) {
+        struct secrets secrets = {0};
+        bool is_relayed = row & 4;
+        struct pair pair;
+
+        pair_init(&pair);
+        pair.caller_ring.secrets = pair.answerer_ring.secrets = &secrets;
+        pair.caller_ring.is_loopback = row & 1;
+        pair.answerer_ring.is_loopback = row & 2;
+        pair.caller.party =
+            (struct link_party){.is_stranger = true, .ends = {1}};
+        pair.answerer.party = pair.caller.party;
+        pair.answerer.party.ends[1] = is_relayed;
+        link_start(&pair.caller, 0, PAIR_WALL_MS);
+        pair_carry(&pair);
+        cr_expect((row != 7) == (pair.caller.state == LINK_OPEN), "%u", row);
+        pair_deinit(&pair);
+    }
 }
 
 /* Each letter is a secret: that of the start, and then those of reloads. */

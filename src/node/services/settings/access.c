@@ -87,18 +87,6 @@ access_set_bus_password(struct node *node)
     lock_drop(&keys->lock);
 }
 
-void
-access_meet_stranger(struct node *node, struct link *link)
-{
-    struct link_keys *keys = &state_of(node)->keys;
-    bool grants_all = login_requirepass_grants_all(node_shared(node));
-
-    access_set_bus_password(node);
-    lock_take(&keys->lock);
-    link->party.may_use_password = grants_all && keys->password[0] != '\0';
-    lock_drop(&keys->lock);
-}
-
 static void
 access_begin(struct node *node, const struct node_config *config)
 {

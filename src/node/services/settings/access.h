@@ -39,9 +39,6 @@ void access_take_announcement(struct node *node, struct link *link,
                               struct wire_reader *reader);
 /* Without a ring secret, the bus accepts the present requirepass. */
 void access_set_bus_password(struct node *node);
-/* Call before each step of a stranger's handshake, so that a change of password
- * or rights applies at once. */
-void access_meet_stranger(struct node *node, struct link *link);
 /* The catalog may have changed. `is_comparison`: a peer has answered one. */
 void access_follow_catalog(struct node *node, bool is_comparison);
 /* The node has joined another ring, and has demoted its catalog. */

@@ -2,7 +2,6 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "config/renames.h"
 #include "redis/command/acl/check.h"
 #include "redis/command/acl/denials.h"
 #include "redis/command/acl/requirepass.h"
@@ -118,18 +117,6 @@ login_has_public_port(const struct cmd_shared *shared)
     return settings_int(settings, SETTING_PORT) != 0 ||
            (settings_int(settings, SETTING_TLS_PORT) != 0 &&
             !settings_is_default(settings, SETTING_TLS_AUTH_CLIENTS));
-}
-
-bool
-login_requirepass_grants_all(struct cmd_shared *shared)
-{
-    struct user *user = users_find(&shared->users, DEFAULT_NAME);
-    bool grants = user == NULL ||
-                  (user->is_on && user->is_nopass && user->is_unrestricted);
-
-    user_release(user);
-    return grants && login_has_public_port(shared) &&
-           renames_of(shared->settings) == NULL;
 }
 
 void

@@ -36,9 +36,6 @@ bool login_is_open(struct cmd_shared *shared);
 /* Return false if a client needs a certificate, or access to the Unix socket,
  * before it can try to log in. */
 bool login_has_public_port(const struct cmd_shared *shared);
-/* Return true if requirepass, when there is one, is all that anybody needs to
- * run every command on every key. */
-bool login_requirepass_grants_all(struct cmd_shared *shared);
 /* Make it a client of the default user, logged in if login_is_open(). */
 void login_reset(struct cmd_env *env, struct client *client);
 /* Return true if AUTH without a name has no password to compare. */

@@ -420,6 +420,15 @@ finish_frame(const struct peer *peer, char *input)
     return got > 0 ? got : 0;
 }
 
+/* TLS leaves nothing to read for a relay, so it may run under any account. */
+static bool
+needs_party(const struct peer *peer)
+{
+    const struct link_ring *ring = peer->link->ring;
+
+    return ring->keys != NULL || (ring->is_loopback && peer->tls == NULL);
+}
+
 static void
 check_party(const struct peer *peer)
 {
@@ -470,8 +479,7 @@ receive(struct loop *loop, struct peer *peer)
     }
     peer->link->accepts_tls =
         peer->tls == NULL && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO;
-    if (UNLIKELY(!peer->link->party.is_checked) &&
-        peer->link->ring->keys != NULL)
+    if (UNLIKELY(!peer->link->party.is_checked) && needs_party(peer))
         check_party(peer);
     worker_bus_input(loop->worker, peer->link, input);
     if (status == TLS_FAILED) report_tls(loop, peer, tls_error(peer->tls));

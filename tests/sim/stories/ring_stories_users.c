@@ -101,6 +101,23 @@ CASE(users, concurrent_changes_of_one_both_take_effect)
     sim_free(sim);
 }
 
+CASE(users, two_nodes_can_remove_one_password_at_once)
+{
+    struct sim *sim = ring_with_spares(3, 3, 1);
+
+    SAYS(sim, 0, "ACL SETUSER u on >leaked >kept", OK);
+    sim_slow(sim, 0, 1, 20);
+    change_at_once(sim, "ACL SETUSER u <leaked >new\r\n",
+                   "ACL SETUSER u <leaked\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        REFUSES(sim, node, "AUTH u leaked", "-WRONGPASS");
+        SAYS_ON(sim, node, "AUTH u new", "+OK");
+        SAYS_ON(sim, node, "RESET", "+RESET");
+    }
+    REFUSES(sim, 0, "ACL SETUSER u <leaked", "-ERR Error in ACL SETUSER");
+    sim_free(sim);
+}
+
 CASE(users, the_later_change_wins_after_a_partition)
 {
     struct sim *sim = ring_with_spares(NODES, NODES, 1);

@@ -25,6 +25,7 @@ struct coord_link {
     int64_t avoided_until_ms; /* by reads, because it was slow */
     int64_t leased_until_ms;  /* one_set/direct_read.c */
     uint64_t monitored_request; /* script_monitor.h */
+    uint64_t gap_request;       /* the last to get a MONITOR_GAP */
     uint64_t delegated_request; /* op_outbox.h */
     struct link_reads reads;
 };

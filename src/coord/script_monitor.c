@@ -15,6 +15,18 @@ send_frame(struct coord *coord, struct link *link, uint64_t request_id,
     coord->effects.wake(coord->effects.self, link);
 }
 
+static void
+send_line(struct coord *coord, struct link *link, uint64_t request_id,
+          struct bytes line)
+{
+    if (link_unsent(link) + line.size < LINK_OUT_SOFT) {
+        send_frame(coord, link, request_id, line);
+    } else if (coord_link_of(link)->gap_request != request_id) {
+        coord_link_of(link)->gap_request = request_id;
+        send_frame(coord, link, request_id, MONITOR_GAP);
+    }
+}
+
 void
 script_monitor_ask(struct coord *coord, const struct op *op, struct link *link)
 {
@@ -42,8 +54,7 @@ script_monitor_show(struct coord *coord, const struct asker *asker,
         asker = &asker->parent->asker;
     if (asker->client != NULL) {
         coord->effects.monitor(coord->effects.self, line);
-    } else if (asker->link != NULL && asker->link->state == LINK_OPEN &&
-               link_unsent(asker->link) + line.size < LINK_OUT_SOFT) {
-        send_frame(coord, asker->link, asker->request_id, line);
+    } else if (asker->link != NULL && asker->link->state == LINK_OPEN) {
+        send_line(coord, asker->link, asker->request_id, line);
     }
 }

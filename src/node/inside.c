@@ -91,10 +91,6 @@ inside_post(struct worker *worker, uint32_t to, struct message *message)
     message->to = to;
     message->next = NULL;
     if (worker->outbox == NULL && try_post(worker, message)) return;
-    if (message->kind == MESSAGE_MONITOR) {
-        message_free(message); /* a monitor may miss lines, not stop us */
-        return;
-    }
     while (*last != NULL)
         last = &(*last)->next;
     message->next = NULL;

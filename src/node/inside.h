@@ -22,7 +22,7 @@
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */
-    MESSAGE_MONITOR, /* a line for the monitors of one worker */
+    MESSAGE_MONITOR, /* lines wait for the monitors of one worker */
     MESSAGE_RESUME,  /* CLIENT PAUSE is over or softer */
     MESSAGE_ROUSE,   /* take a turn: something of the ring has changed */
     MESSAGE_SYNCED,  /* log_synced() has risen */
@@ -37,7 +37,7 @@ struct message {
     uint32_t origin; /* worker that made it */
     uint32_t to;
     struct clients_job clients; /* MESSAGE_CLIENTS */
-    struct buf line;            /* MESSAGE_MONITOR, MESSAGE_MAIL */
+    struct buf line;            /* MESSAGE_MAIL */
     bool is_relayed;            /* MESSAGE_MONITOR: from another node */
     enum setting setting;       /* MESSAGE_CONFIG */
 

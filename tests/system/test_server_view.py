@@ -225,6 +225,26 @@ def test_save_rules_can_be_removed_at_once(start_ring):
 
 
 @pytest.mark.full
+def test_a_node_that_was_down_gets_maxmemory_only_if_it_is_alike(make_ring):
+    ring = make_ring(4, "--maxmemory", "100mb")
+    ring[3].options += ["--maxmemory", "50mb"]
+    for node in ring:
+        node.start(wait=False)
+    ring.wait_healthy()
+    ring[3].kill()
+    with pytest.raises(redis.ResponseError, match="nothing has changed"):
+        ring[0].call("CONFIG", "SET", "maxmemory", "200mb")
+    ring[3].start()
+    ring.wait_healthy()
+    ring[3].here("CONFIG", "SET", "maxmemory", "100mb")
+    ring[2].kill()
+    for node in ring[0], ring[1]:
+        node.call("CONFIG", "SET", "maxmemory", "200mb")
+    ring[2].start()
+    wait_for(lambda: values(ring, "maxmemory") == [str(200 << 20)] * 4)
+
+
+@pytest.mark.full
 def test_keyspace_counts_keys_not_copies(common_ring):
     client = common_ring[0].client(db=3)
     pipeline = client.pipeline(transaction=False)

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/messages/monitor_gaps.h"
 #include "redis/pubsub/hub.h"
 
 #include <stdio.h>
@@ -112,6 +113,7 @@ lose(struct worker *worker, struct bus_link *link)
             if (!link->is_silent)
                 hub_note_reset(worker->node->shared.hub, link->peer->number,
                                worker->env->now_ms);
+            monitor_gaps(worker)->of[link->peer->number] = true;
             ring_unreachable(worker, link->peer);
         }
     }

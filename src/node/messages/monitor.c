@@ -3,46 +3,42 @@
  *
  *     +1339518083.107412 [0 127.0.0.1:60866] "set" "k" "v\n"
  *
- * Lines for the monitors of other workers travel as messages; what does not
- * fit into an inbox is lost, and so is a line that there is no memory for: a
- * client chooses its size. Passwords are left out.
- *
- * A node whose monitors have the ring's view subscribes to the others at each
- * tick, and they mail it their lines. It reads those however slow its monitors
- * are. A line is dropped long before its link would hold back replication.
+ * A monitor gets every line, or is closed. So wherever a line is dropped,
+ * MONITOR_GAP goes on in its place. Passwords are left out.
  */
 #include "node/messages/monitor.h"
 
 #include "base/err.h"
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "coord/script_monitor.h"
 #include "node/inside.h"
+#include "node/messages/monitor_gaps.h"
+#include "node/messages/monitor_relay.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/server/ring/view.h"
 #include "redis/command/server/stats/slowlog.h"
 #include "redis/resp/count.h"
+#include "session/footprint.h"
 
 #include <inttypes.h>
 
-enum {
-    SUBSCRIPTION_MS = 3000,
-    RELAY_BYTES_MAX =
-        LINK_OUT_SOFT / 4, /* of a line, and of a link's backlog */
+enum { QUEUE_BYTES_MAX = 16 << 20 };
+
+/* Lines that other workers have for one worker's monitors. One message
+ * announces them all, so they cannot fill an inbox. */
+struct queue {
+    struct lock lock; /* a leaf */
+    struct buf lines;
+    bool has_gap;
 };
 
-/* The nodes that get this one's MONITOR lines. */
-struct watchers {
-    struct lock lock; /* for changes; taken last */
-    struct watcher {
-        _Atomic uint16_t node; /* 0: unused */
-        int64_t until_ms;
-    } list[64];
-};
-
-static struct watchers *
-watchers_of(const struct node *node)
+static struct queue *
+queue_of(const struct worker *worker, bool is_relayed)
 {
-    return node_state(node, SERVICE_MONITOR);
+    struct queue *queues = worker_state(worker, SERVICE_MONITOR);
+
+    return &queues[is_relayed];
 }
 
 void
@@ -141,8 +137,8 @@ make_line(const struct cmd_call *call, struct buf *line)
     buf_must_add(line, "\r\n", 2);
 }
 
-void
-monitor_push(struct worker *worker, struct bytes line, bool is_relayed)
+static void
+push(struct worker *worker, struct bytes lines, bool is_relayed)
 {
     uint32_t count = atomic_load(&worker->monitor_count), i;
 
@@ -152,39 +148,70 @@ monitor_push(struct worker *worker, struct bytes line, bool is_relayed)
         if (!(session->client.flags & CLIENT_MONITOR)) continue; /* RESET */
         if (is_relayed && !view_is_ring(worker->env->shared, &session->client))
             continue;
-        if (session == worker->current) {
+        if (session->client.flags & CLIENT_KILLED) continue;
+        if (bytes_equal(lines, MONITOR_GAP)) {
+            footprint_note_over_limit(session, worker->env);
+            session->client.flags |= CLIENT_KILLED;
+        } else if (session == worker->current) {
             /* behind the replies of its own turn */
-            reply_raw(&worker->reply, line);
+            reply_raw(&worker->reply, lines);
         } else {
-            session_push(session, worker->env, line);
-            worker_wake(worker, session);
+            session_push(session, worker->env, lines);
         }
+        if (session != worker->current) worker_wake(worker, session);
     }
+}
+
+void
+monitor_deliver(struct worker *worker, bool is_relayed)
+{
+    struct queue *queue = queue_of(worker, is_relayed);
+    struct buf lines;
+    bool has_gap;
+
+    lock_take(&queue->lock);
+    lines = queue->lines;
+    has_gap = queue->has_gap;
+    queue->lines = (struct buf){0};
+    queue->has_gap = false;
+    lock_drop(&queue->lock);
+    push(worker, has_gap ? MONITOR_GAP : buf_bytes(&lines), is_relayed);
+    buf_deinit(&lines);
+}
+
+/* Return true if the queue was empty. */
+static bool
+enqueue(struct queue *queue, struct bytes line)
+{
+    bool was_empty;
+
+    lock_take(&queue->lock);
+    was_empty = queue->lines.used == 0 && !queue->has_gap;
+    if (queue->has_gap || bytes_equal(line, MONITOR_GAP) ||
+        queue->lines.used > QUEUE_BYTES_MAX ||
+        buf_add(&queue->lines, line.data, line.size) != ERR_OK)
+        queue->has_gap = true;
+    lock_drop(&queue->lock);
+    return was_empty;
 }
 
 static void
 show_here(struct worker *worker, struct bytes line, bool is_relayed)
 {
     struct node *node = worker->node;
-    uint32_t i;
 
-    for (i = 0; i < node->worker_count; i++) {
-        struct message *message;
-
+    for (uint32_t i = 0; i < node->worker_count; i++) {
         if (atomic_load(&node->workers[i].monitor_count) == 0) continue;
         if (i == worker->index) {
-            monitor_push(worker, line, is_relayed);
-            continue;
+            push(worker, line, is_relayed);
+        } else if (enqueue(queue_of(&node->workers[i], is_relayed), line)) {
+            struct message *message = mem_must_zero(sizeof(*message));
+
+            message->kind = MESSAGE_MONITOR;
+            message->origin = worker->index;
+            message->is_relayed = is_relayed;
+            inside_post(worker, i, message);
         }
-        message = mem_must_zero(sizeof(*message));
-        message->kind = MESSAGE_MONITOR;
-        message->origin = worker->index;
-        message->is_relayed = is_relayed;
-        if (buf_add(&message->line, line.data, line.size) != ERR_OK) {
-            message_free(message);
-            continue;
-        }
-        inside_post(worker, i, message);
     }
 }
 
@@ -200,84 +227,14 @@ monitor_wants_ring(const struct worker *worker)
     return false;
 }
 
-bool
-monitor_subscribe(struct worker *worker, uint16_t node)
-{
-    struct watchers *watchers = watchers_of(worker->node);
-    struct watcher *found = NULL;
-
-    if (node == 0) return false;
-    lock_take(&watchers->lock);
-    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
-        struct watcher *one = &watchers->list[i];
-
-        if (one->node == node || (one->node == 0 && found == NULL)) found = one;
-    }
-    if (found != NULL) {
-        found->until_ms = worker->env->now_ms + SUBSCRIPTION_MS;
-        if (atomic_exchange(&found->node, node) == 0)
-            atomic_fetch_add(&worker->env->shared->monitor_count, 1);
-    }
-    lock_drop(&watchers->lock);
-    return found != NULL;
-}
-
-static void
-monitor_tick(struct worker *worker)
-{
-    struct watchers *watchers = watchers_of(worker->node);
-
-    if (atomic_load(&worker->env->shared->monitor_count) == 0) return;
-    lock_take(&watchers->lock);
-    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
-        struct watcher *one = &watchers->list[i];
-
-        if (one->until_ms <= worker->env->now_ms &&
-            atomic_exchange(&one->node, 0) != 0)
-            atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
-    }
-    lock_drop(&watchers->lock);
-}
-
 static void
 monitor_receive(struct worker *worker, const struct letter *letter)
 {
     struct bytes line = letter->payload;
 
-    if (resp_count(line) == 1 && line.data[0] == '+')
+    if ((resp_count(line) == 1 && line.data[0] == '+') ||
+        bytes_equal(line, MONITOR_GAP))
         show_here(worker, line, true);
-}
-
-/* End the line inside an argument and between escapes, so that it parses. */
-static void
-shorten(struct bytes line, struct buf *out)
-{
-    size_t at = 0;
-    bool is_quoted = false;
-
-    while (at < RELAY_BYTES_MAX - 64 ||
-           (!is_quoted && at < RELAY_BYTES_MAX - 8)) {
-        is_quoted ^= line.data[at] == '"';
-        at += line.data[at] != '\\' ? 1 : line.data[at + 1] == 'x' ? 4 : 2;
-    }
-    buf_must_add(out, line.data, at);
-    buf_must_printf(out, "... (truncated)\"\r\n");
-}
-
-static void
-send_line(struct worker *worker, uint16_t node, struct bytes line)
-{
-    const struct link *link = bus_link_to(worker, node);
-    struct buf cut = {0};
-
-    if (link == NULL || link_unsent(link) > RELAY_BYTES_MAX) return;
-    if (line.size > RELAY_BYTES_MAX) {
-        shorten(line, &cut);
-        line = buf_bytes(&cut);
-    }
-    (void)mail_send(worker, (struct mail_address){node, MAIL_ANY_WORKER},
-                    MAIL_MONITOR, line);
-    buf_deinit(&cut);
 }
 
 /* ---- this node's commands ---- */
@@ -286,14 +243,9 @@ void
 monitor_show(void *self, struct bytes line)
 {
     struct worker *worker = self;
-    const struct watchers *watchers = watchers_of(worker->node);
 
     show_here(worker, line, false);
-    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
-        uint16_t node = watchers->list[i].node;
-
-        if (node != 0) send_line(worker, node, line);
-    }
+    monitor_relay_send(worker, line);
 }
 
 void
@@ -303,8 +255,11 @@ monitor_command(struct cmd_call *call)
     uint32_t monitors = call->client->flags & CLIENT_MONITOR;
     struct buf line = {0};
 
-    if (buf_reserve(&line, line_room(call)) != ERR_OK) return;
-    make_line(call, &line);
+    if (buf_reserve(&line, line_room(call)) == ERR_OK) {
+        make_line(call, &line);
+    } else {
+        wire_put_raw(&line, MONITOR_GAP); /* a client chooses the size */
+    }
     /* In a ring a command is shown before it runs. */
     if (call->spec->run == admin_reset) call->client->flags &= ~monitors;
     if (call->is_in_script && call->nest != NULL && call->env->router != NULL) {
@@ -316,10 +271,20 @@ monitor_command(struct cmd_call *call)
     buf_deinit(&line);
 }
 
+static void
+release(struct node *node)
+{
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        buf_deinit(&queue_of(&node->workers[i], false)->lines);
+        buf_deinit(&queue_of(&node->workers[i], true)->lines);
+    }
+}
+
 const struct service monitor_service = {
     .id = SERVICE_MONITOR,
-    .node_bytes = sizeof(struct watchers),
-    .tick = monitor_tick,
+    .node_bytes = sizeof(struct monitor_gaps),
+    .worker_bytes = 2 * sizeof(struct queue),
     .mail = {MAIL_MONITOR},
     .letter = monitor_receive,
+    .release = release,
 };

@@ -8,14 +8,13 @@
 
 void monitor_command(struct cmd_call *call);
 void monitor_show(void *worker, struct bytes line); /* on all workers */
-void monitor_push(struct worker *worker, struct bytes line, bool is_relayed);
+void monitor_deliver(struct worker *worker,
+                     bool is_relayed); /* MESSAGE_MONITOR */
 void monitor_start(struct cmd_call *call);
 /* RESET and the end of the connection end monitoring. */
 void monitor_drop(struct worker *worker, struct session *session);
 /* Return true if a monitor of this worker has the ring's view. */
 bool monitor_wants_ring(const struct worker *worker);
-/* Send lines to a node for some seconds. Return false if too many get them. */
-bool monitor_subscribe(struct worker *worker, uint16_t node);
 
 extern const struct service monitor_service;
 

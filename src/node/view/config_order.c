@@ -10,6 +10,10 @@ struct config_order {
     struct lock applying;
     struct lock lock; /* of the versions; a leaf */
     struct stamp highest, versions[SETTING_COUNT];
+    struct change {
+        struct stamp version;
+        struct buf value, shown; /* as sent, and as CONFIG GET then had it */
+    } applied[SETTING_COUNT];    /* under `applying` */
 };
 
 static struct config_order *
@@ -32,6 +36,15 @@ raise_version(struct config_order *order, struct bytes name,
     return true;
 }
 
+static void
+put_version(struct buf *question, struct stamp version)
+{
+    char bytes[sizeof(version)];
+
+    bytes_put_little(bytes, version.bits, sizeof(bytes));
+    wire_put_bytes(question, bytes_of(bytes, sizeof(bytes)));
+}
+
 void
 config_order_stamp(struct worker *worker, struct buf *question)
 {
@@ -39,7 +52,6 @@ config_order_stamp(struct worker *worker, struct buf *question)
     struct wire_reader reader =
         wire_reader(buf_rest(question, PART_HEAD_BYTES));
     struct stamp version;
-    char bytes[sizeof(version)];
 
     lock_take(&order->lock);
     version = stamp_next(order->highest, ring_time_stamp_ms(worker),
@@ -51,8 +63,48 @@ config_order_stamp(struct worker *worker, struct buf *question)
     }
     lock_drop(&order->lock);
     question->data[0] = PART_CONFIG;
-    bytes_put_little(bytes, version.bits, sizeof(bytes));
-    wire_put_bytes(question, bytes_of(bytes, sizeof(bytes)));
+    put_version(question, version);
+}
+
+bool
+config_order_repeat(struct worker *worker, enum setting id,
+                    struct buf *question)
+{
+    struct config_order *order = state_of(worker_node(worker));
+    const struct change *change = &order->applied[id];
+    struct buf shown = {0};
+    bool is_in_force;
+
+    wire_put_bytes(question, BYTES_LIT("CONFIG"));
+    wire_put_bytes(question, BYTES_LIT("SET"));
+    wire_put_bytes(question, bytes_str(settings_name(id)));
+    lock_take(&order->applying);
+    wire_put_bytes(question, buf_bytes(&change->value));
+    put_version(question, change->version);
+    settings_show(worker_shared(worker)->settings, id, &shown);
+    is_in_force = change->version.bits != 0 &&
+                  bytes_equal(buf_bytes(&shown), buf_bytes(&change->shown));
+    lock_drop(&order->applying);
+    buf_deinit(&shown);
+    return is_in_force;
+}
+
+static void
+remember(struct config_order *order, const struct cmd_call *call,
+         struct stamp version)
+{
+    for (uint32_t at = 2; at < call->arg_count; at += 2) {
+        int id = settings_find(call->args[at]);
+        struct change *change;
+
+        if (id < 0) continue;
+        change = &order->applied[id];
+        change->version = version;
+        change->value.used = change->shown.used = 0;
+        wire_put_raw(&change->value, call->args[at + 1]);
+        settings_show(call->env->shared->settings, (enum setting)id,
+                      &change->shown);
+    }
 }
 
 bool
@@ -84,13 +136,24 @@ config_order_apply(struct cmd_call *call)
         admin_config_set(&newer);
     else
         reply_ok(call->reply);
+    if (call->reply->errors == 0) remember(order, &newer, version);
     lock_drop(&order->applying);
     cmd_env_refresh(call->env);
     buf_deinit(&args);
     return true;
 }
 
+static void
+release(struct node *node)
+{
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        buf_deinit(&state_of(node)->applied[id].value);
+        buf_deinit(&state_of(node)->applied[id].shown);
+    }
+}
+
 const struct service config_order_service = {
     .id = SERVICE_CONFIG_ORDER,
     .node_bytes = sizeof(struct config_order),
+    .release = release,
 };

@@ -13,6 +13,10 @@
 
 /* Turn a PART_RUN question, which has run here, into PART_CONFIG. */
 void config_order_stamp(struct worker *worker, struct buf *question);
+/* Add the directive's latest relayed value to a PART_CONFIG question.
+ * Return false if something else has replaced it here, such as a reload. */
+bool config_order_repeat(struct worker *worker, enum setting id,
+                         struct buf *question);
 /* Answer PART_CONFIG. Return false if it is malformed. */
 bool config_order_apply(struct cmd_call *call);
 

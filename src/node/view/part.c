@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "node/admin/clients.h"
 #include "node/links/features.h"
-#include "node/messages/monitor.h"
+#include "node/messages/monitor_relay.h"
 #include "node/services/service/api.h"
 #include "node/view/config_order.h"
 #include "redis/command/reply_size.h"
@@ -86,7 +86,7 @@ run_step(struct cmd_call *call, uint8_t step, uint16_t asker)
         part_clients(call, &(struct client_query){.counts_writers = true});
     } else if (step != PART_MONITOR) {
         reply_error(call->reply, MALFORMED);
-    } else if (monitor_subscribe(worker_of_call(call), asker)) {
+    } else if (monitor_relay_subscribe(worker_of_call(call), asker)) {
         reply_ok(call->reply);
     } else {
         reply_error(call->reply, "ERR too many nodes have monitors");

@@ -17,6 +17,7 @@
 #include "node/messages/monitor.h"
 #include "node/messages/queries.h"
 #include "node/services/service/api.h"
+#include "node/view/config_handoff.h"
 #include "node/view/config_order.h"
 #include "node/view/config_plan.h"
 #include "node/view/part.h"
@@ -28,9 +29,9 @@
 #include "redis/resp/reply_limit.h"
 
 enum {
-    READ_MS = 1000,
+    MONITOR_MS = 1000, /* less than a subscription lasts */
     PAUSE_LATE_MS = 250,
-    CHANGE_MAX_MS = 20 * 1000,
+    WAIT_MAX_MS = 20 * 1000,
     REQUEST_BYTES_MAX = 1 << 20,
 };
 
@@ -93,6 +94,21 @@ is_error(struct bytes value)
     return value.size > 0 && value.data[0] == '-';
 }
 
+static void
+note_failure(struct relay *relay, uint16_t node, struct bytes error)
+{
+    if (relay->failures++ > 0) return;
+    relay->failed = node;
+    wire_put_raw(&relay->error, error);
+}
+
+static void
+hand_off(struct relay *relay, uint16_t node)
+{
+    if (relay->spec->view == CMD_VIEW_SETTINGS && relay->round == ROUND_RUN)
+        config_handoff_add(relay->worker, node, buf_bytes(&relay->plan.run));
+}
+
 static bool
 awaits(void *self, uint16_t node)
 {
@@ -115,15 +131,12 @@ awaits(void *self, uint16_t node)
     if (relay->is_change && !(health & (PEER_DOWN | PEER_RETURNING)))
         return true;
     relay->absent = node;
+    hand_off(relay, node);
+    /* A smaller or larger machine must not get this maxmemory later. */
+    if (relay->round == ROUND_CHECK &&
+        !config_plan_shares_maxmemory(relay->worker, node))
+        note_failure(relay, node, BYTES_LIT(""));
     return false;
-}
-
-static void
-note_failure(struct relay *relay, uint16_t node, struct bytes error)
-{
-    if (relay->failures++ > 0) return;
-    relay->failed = node;
-    wire_put_raw(&relay->error, error);
 }
 
 static void
@@ -131,7 +144,10 @@ miss(void *self, uint16_t node)
 {
     struct relay *relay = self;
 
-    if (relay->is_change) note_failure(relay, node, BYTES_LIT(""));
+    hand_off(relay, node);
+    /* A late node still gets the subscription, before its next commands. */
+    if (relay->spec->view != CMD_VIEW_MONITOR)
+        note_failure(relay, node, BYTES_LIT(""));
 }
 
 static void
@@ -286,13 +302,14 @@ static void end_round(void *self);
 
 /* Long enough for a node that has just crashed to be declared DOWN. */
 static int64_t
-change_timeout_ms(const struct relay *relay)
+round_timeout_ms(const struct relay *relay)
 {
     int64_t timeout_ms =
         2 * settings_int(worker_shared(relay->worker)->settings,
                          SETTING_NODE_TIMEOUT_MS);
 
-    return timeout_ms < CHANGE_MAX_MS ? timeout_ms : CHANGE_MAX_MS;
+    if (relay->spec->view == CMD_VIEW_MONITOR) return MONITOR_MS;
+    return timeout_ms < WAIT_MAX_MS ? timeout_ms : WAIT_MAX_MS;
 }
 
 static void
@@ -304,7 +321,7 @@ begin_round(struct relay *relay, enum round round, const struct buf *question)
                                         .awaits = awaits,
                                         .miss = miss,
                                         .is_delayed = relay->differing != 0};
-    int64_t timeout_ms = relay->is_change ? change_timeout_ms(relay) : READ_MS;
+    int64_t timeout_ms = round_timeout_ms(relay);
 
     if (relay->differing == 0)
         relay->deadline_ms = worker_env(relay->worker)->now_ms + timeout_ms;

@@ -1,10 +1,10 @@
 /*
  * relay.h - run a server command on all nodes, and give its client one reply.
  *
- * A read waits a moment for the nodes that are reachable. A change waits for
- * every node that is not DOWN or restarting, and its error names one that has
- * failed. A change is not undone then. Inside EXEC nothing can wait: a change
- * is sent without an answer, and a read covers this node.
+ * A read waits for the nodes that are reachable, and a change for every node
+ * that is not DOWN or restarting. The error names one that has failed. A change
+ * is not undone then. Inside EXEC nothing can wait: a change is sent without an
+ * answer, and a read covers this node.
  */
 #ifndef NODE_VIEW_RELAY_H
 #define NODE_VIEW_RELAY_H

@@ -88,6 +88,46 @@ CASE(view, a_change_does_without_a_node_that_has_just_crashed)
     sim_free(sim);
 }
 
+CASE(view, a_node_gets_the_changes_that_it_has_missed)
+{
+    for (uint32_t is_crash = 0; is_crash < 2; is_crash++) {
+        begin(2);
+        if (is_crash)
+            sim_crash(sim, 2, false);
+        else
+            sim_partition(sim, 3, 1U << 2);
+        (void)sim_run_for(sim, SETTLE_MS);
+        SAYS(sim, 0, "CONFIG SET timeout 700 maxmemory 1gb acllog-max-len 7",
+             OK);
+        SAYS(sim, 1, "CONFIG SET timeout 800", OK);
+        SAYS(sim, 0, "KULA.VIEW NODE", OK);
+        SAYS(sim, 0, "CONFIG SET acllog-max-len 8", OK);
+        sim_heal(sim);
+        if (is_crash) sim_start(sim, 2);
+        (void)sim_run_for(sim, SETTLE_MS);
+        cr_assert(nodes_with(SETTING_TIMEOUT, 800) == NODES);
+        cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == NODES);
+        cr_assert(nodes_with(SETTING_ACLLOG_MAX_LEN, 128) == 1);
+        /* It gets them only once. */
+        SAYS(sim, 2, "KULA.VIEW NODE", OK);
+        SAYS(sim, 2, "CONFIG SET timeout 0", OK);
+        (void)sim_run_for(sim, SETTLE_MS);
+        cr_assert(nodes_with(SETTING_TIMEOUT, 800) == NODES - 1);
+        sim_free(sim);
+    }
+}
+
+CASE(view, a_read_waits_for_a_busy_node)
+{
+    begin(1);
+    (void)sim_call(sim, 2, "CLIENT SETNAME busy");
+    sim_busy(sim, 2, sim_now_ms(sim) + 2500);
+    HAS(0, "CLIENT LIST", " name=busy ");
+    sim_busy(sim, 2, sim_now_ms(sim) + 8000);
+    HAS(0, "SLOWLOG GET", "did not answer");
+    sim_free(sim);
+}
+
 CASE(view, reads_need_no_quorum_and_do_not_wait_long)
 {
     begin(1);
@@ -160,6 +200,21 @@ CASE(view, a_pause_outlasts_the_restart_of_each_node)
     sim_free(sim);
 }
 
+CASE(view, a_node_that_starts_inherits_no_pause_that_has_ended)
+{
+    begin(1);
+    SAYS(sim, 0, "CLIENT PAUSE 600000 WRITE", OK);
+    for (uint32_t node = 0; node < NODES; node++) {
+        SAYS(sim, node, "KULA.VIEW NODE", OK);
+        SAYS(sim, node, "CLIENT UNPAUSE", OK);
+    }
+    sim_crash(sim, 1, false);
+    sim_start(sim, 1);
+    becomes_quiet(sim, NODES, UP_MS);
+    SAYS(sim, 1, "SET after v", OK);
+    sim_free(sim);
+}
+
 CASE(view, a_monitor_follows_a_restart_and_leaves_no_cost_behind)
 {
     begin(2);
@@ -177,22 +232,82 @@ CASE(view, a_monitor_follows_a_restart_and_leaves_no_cost_behind)
     sim_free(sim);
 }
 
-CASE(view, lines_for_a_monitor_do_not_fill_a_link)
+static void
+send_large_commands(uint32_t node, uint32_t count)
 {
     struct buf lines = {0};
 
-    begin(1);
-    (void)sim_call_on(sim, 0, OTHER, "MONITOR");
-    sim_throttle(sim, 1, 0);
-    for (uint32_t i = 0; i < 100; i++)
+    for (uint32_t i = 0; i < count; i++)
         buf_must_printf(&lines, "SELECT %060000d\r\n", 0);
     buf_must_add(&lines, "", 1);
-    sim_say(sim, 1, 0, lines.data);
-    (void)sim_hear(sim, 1, 0, 100);
+    sim_say(sim, node, 0, lines.data);
+    (void)sim_hear(sim, node, 0, count);
+    buf_deinit(&lines);
+}
+
+static void
+start_monitor(void)
+{
+    cr_assert(strcmp(sim_call_on(sim, 0, OTHER, "MONITOR"), OK) == 0);
+    sim_say(sim, 0, OTHER, "\r\n"); /* discards the OK */
+}
+
+static bool
+has_monitor(void)
+{
+    return strstr(sim_call(sim, 0, "CLIENT LIST"), "flags=O") != NULL;
+}
+
+CASE(view, lines_for_a_monitor_wait_and_do_not_fill_a_link)
+{
+    uint32_t count = 0;
+
+    begin(1);
+    start_monitor();
+    sim_throttle(sim, 1, 0);
+    send_large_commands(1, 100);
     cr_assert(sim_unsent_most(sim) > LINK_OUT_SOFT / 8);
     cr_assert(sim_unsent_most(sim) < LINK_OUT_SOFT / 2);
-    buf_deinit(&lines);
+    sim_unthrottle(sim);
+    for (const char *at = sim_hear(sim, 0, OTHER, 100);
+         (at = strchr(at, '\n')) != NULL; at++)
+        count++;
+    cr_assert(eq(u32, count, 100));
+    cr_assert(has_monitor());
     sim_free(sim);
+}
+
+CASE(view, a_monitor_that_misses_a_line_is_closed)
+{
+    enum { BACKLOG, RESET, PARTITION, SCRIPT, CAUSES };
+
+    for (uint32_t cause = 0; cause < CAUSES; cause++) {
+        begin(cause == RESET ? 2 : 1);
+        start_monitor();
+        cr_assert(has_monitor());
+        if (cause == BACKLOG) {
+            sim_throttle(sim, 1, 0);
+            send_large_commands(1, 320);
+        } else if (cause == RESET) {
+            sim_reset_between(sim, 0, 1);
+        } else if (cause == PARTITION) {
+            sim_partition(sim, 1, 6);
+            (void)sim_run_for(sim, SETTLE_MS);
+        } else {
+            (void)sim_call(sim, (primary_of(sim, 0, NODES, "k") + 1) % NODES,
+                           "EVAL \"for i = 1, 100 do redis.call('exists', "
+                           "KEYS[1]) redis.call('echo', ('x'):rep(60000)) "
+                           "end redis.call('incr', KEYS[1])\" 1 k");
+        }
+        sim_unthrottle(sim);
+        sim_heal(sim);
+        (void)sim_run_for(sim, SETTLE_MS);
+        cr_assert(not(has_monitor()), "%u", cause);
+        sim_say(sim, 0, 2, "MONITOR\r\n");
+        (void)sim_run_for(sim, 1000);
+        cr_assert(has_monitor(), "%u", cause);
+        sim_free(sim);
+    }
 }
 
 CASE(view, a_client_that_came_before_the_ring_has_an_id_of_its_own)

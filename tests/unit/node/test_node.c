@@ -138,6 +138,33 @@ CASE(node, monitors_see_the_commands_of_all_workers)
     talk_end(&talk);
 }
 
+CASE(node, a_monitor_gets_every_line_or_is_closed_if_its_inbox_is_full)
+{
+    enum { LARGE = 60000, COUNT = 300 };
+    struct talk_peer *monitor, *peer;
+    struct buf command = {0};
+    struct talk talk;
+
+    talk_start(&talk, 2);
+    monitor = talk_open(&talk, 1);
+    peer = talk_open(&talk, 0);
+    SAYS(monitor, "MONITOR\r\n", "+OK\r\n");
+    talk.inbox_is_full = true;
+    SAYS(peer, "PING\r\nECHO a\r\n", "+PONG\r\n$1\r\na\r\n");
+    talk.inbox_is_full = false;
+    talk_time(&talk, 1000); /* a turn, which posts again */
+    SAYS(monitor, "",
+         "+1800000001.000000 [0 127.0.0.1:5001] \"PING\"\r\n"
+         "+1800000001.000000 [0 127.0.0.1:5001] \"ECHO\" \"a\"\r\n");
+    buf_must_printf(&command, "GET %0*d\r\n", LARGE, 0);
+    for (uint32_t i = 0; i < COUNT; i++)
+        talk_bytes(peer, command.data, command.used);
+    talk_settle(&talk);
+    cr_expect(eq(u32, atomic_load(&node_shared(talk.node)->monitor_count), 0));
+    buf_deinit(&command);
+    talk_end(&talk);
+}
+
 CASE(node, a_monitor_that_resets_is_counted_once)
 {
     struct talk talk;

@@ -40,6 +40,7 @@
 #include "redis/command/acl/permit.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/clock.h"
+#include "redis/command/key_locks.h"
 #include "redis/command/txn/nested.h"
 #include "redis/command/txn/packed.h"
 #include "redis/resp/reply_limit.h"
@@ -336,14 +337,6 @@ set_flags(struct cross *cross, uint32_t flags)
         cross->flags |= BRANCH_CONDITIONAL;
 }
 
-/* Other commands reuse the buffer of the call's keys meanwhile. */
-static void
-sleep_and_locate(struct cross *cross)
-{
-    cross_sleep(cross, RETRY_MS);
-    if (!cmd_locate(&cross->call, false)) cross_no_memory(cross);
-}
-
 /* Return where this node's provisional writes to the keys are. */
 static uint32_t
 await_own_writes(struct cross *cross)
@@ -354,7 +347,7 @@ await_own_writes(struct cross *cross)
                                      cross->key_set.count)) ==
                OWN_WRITES_PENDING &&
            !cross->is_cancelled)
-        sleep_and_locate(cross);
+        cross_sleep(cross, RETRY_MS);
     return place;
 }
 
@@ -368,7 +361,7 @@ await_half(struct cross *cross)
     while (minority_stops_clients(coord) && asker->link == NULL &&
            minority_bars(coord, asker, &cross->call)) {
         if (!coord->view->awaits_others || cross->is_cancelled) return false;
-        sleep_and_locate(cross);
+        cross_sleep(cross, RETRY_MS);
     }
     return true;
 }
@@ -394,7 +387,6 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross_add_declared_keys(cross);
     if (!await_half(cross)) cross_abandon(cross, CROSS_FAILED);
     place = await_own_writes(cross);
-    cross->guards_claim = quorum_guards_claim(coord, &cross->call);
     if (cross->is_cancelled || abandoned_check_op(coord, cross->op))
         cross_abandon(cross, CROSS_FAILED);
     if (cross_is_running(cross) && !coord_is_alone(coord) &&
@@ -403,7 +395,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     /* Through a relay, it could reach the primary before they do. */
     if (place != OWN_WRITES_ANYWHERE && cross->op->is_write &&
         (quorum_of_call(coord, &cross->call).mode == MODE_STRICT ||
-         cross->guards_claim))
+         quorum_guards_claim(coord, &cross->call)))
         cross_abandon(cross, CROSS_RETRY);
 }
 
@@ -411,7 +403,8 @@ static void
 attempt(struct cross *cross)
 {
     struct packed_reader reader = {.commands_left = 1, .call = &cross->call};
-    uint32_t flags = cross->call.spec->flags;
+    struct cmd_call call = cross->call;
+    uint32_t flags = call.spec->flags;
 
     if (is_exec(cross)) {
         (void)packed_open(&reader, &cross->call);
@@ -429,9 +422,9 @@ attempt(struct cross *cross)
     if (is_exec(cross)) {
         run_exec(cross, &reader);
     } else if (flags & CMD_NESTS) {
-        run_script(cross, &cross->call);
+        run_script(cross, &call);
     } else {
-        cross_plan(cross, &cross->call);
+        cross_plan(cross, &call);
     }
     if (cross->is_rolled_back) {
         cross->outbox.used = 0;
@@ -517,6 +510,19 @@ give_fiber(struct coord *coord, struct fiber *fiber)
     }
 }
 
+/* Return true if it has ended. The keys that it has located stay valid while it
+ * waits, because other commands use another list. */
+static bool
+run_fiber(struct cross *cross)
+{
+    bool is_done;
+
+    cross_swap_keys(cross, &cross->fiber_keys);
+    is_done = fiber_resume(cross->fiber);
+    cross_swap_keys(cross, &cross->fiber_keys);
+    return is_done;
+}
+
 static void
 cross_free(struct cross *cross)
 {
@@ -538,6 +544,8 @@ cross_free(struct cross *cross)
     give_fiber(cross->coord, cross->fiber);
     cross->coord->cross_count--;
     cross->op->cross = NULL;
+    key_locks_list_deinit(&cross->call_keys);
+    key_locks_list_deinit(&cross->fiber_keys);
     key_set_deinit(&cross->key_set);
     reply_deinit(&cross->reply);
     client_deinit(&cross->client);
@@ -670,7 +678,7 @@ cross_resume(struct coord *coord, struct op *op)
 
     cross->resumed_ticks = ticks_now();
     keep_alive(coord, cross);
-    is_done = fiber_resume(cross->fiber);
+    is_done = run_fiber(cross);
     op->spent = spent_so_far(cross);
     if (is_done) {
         outcome = conclude(coord, op);
@@ -758,7 +766,7 @@ cross_free_all(struct coord *coord)
         if (op->cross == NULL) continue;
         op->cross->is_cancelled = true;
         cross_abandon(op->cross, CROSS_FAILED);
-        while (!fiber_resume(op->cross->fiber))
+        while (!run_fiber(op->cross))
             ;
         cross_free(op->cross);
     }

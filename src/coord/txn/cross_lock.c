@@ -206,7 +206,8 @@ cross_lock_check(struct cross *cross)
 
     /* It may have read a fork. */
     if (lock->is_waived && cross->coord->view->sloppy_quorum != 1 &&
-        (cross_phases_quorum(cross).mode == MODE_STRICT || cross->guards_claim))
+        (cross_phases_quorum(cross).mode == MODE_STRICT ||
+         quorum_guards_claim(cross->coord, &cross->call)))
         cross_abandon(cross, CROSS_RETRY);
     /* The only set checks it with the write. */
     if (lock->id != 0 && set_count(lock) > 1)

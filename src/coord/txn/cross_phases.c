@@ -37,7 +37,7 @@ is_for_a_fork(const struct cross *cross, struct quorum quorum)
     bool is_forked = false;
 
     if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
-        cross->guards_claim)
+        quorum_guards_claim(cross->coord, &cross->call))
         return false;
     for (uint32_t i = 0; i < cross_site_count(cross) && !is_forked; i++) {
         uint32_t slot = cross_sites(cross)[i].slot;

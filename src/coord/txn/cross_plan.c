@@ -380,7 +380,7 @@ try_parts(struct cross *cross, const struct cmd_call *call, uint32_t first)
 
         if (reply.size == 0 || reply.data[0] != '-') continue;
         cross->has_failed_part = true;
-        if (call == &cross->call) {
+        if (call->args == cross->args) {
             cross_answer(cross, reply);
         } else {
             cross_abandon(cross, CROSS_RESTART);

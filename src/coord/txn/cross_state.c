@@ -106,13 +106,24 @@ cross_add_key(struct cross *cross, const struct store_key *key)
 }
 
 void
+cross_swap_keys(struct cross *cross, struct key_list *list)
+{
+    struct key_list other = cross->coord->env->keys;
+
+    cross->coord->env->keys = *list;
+    *list = other;
+}
+
+void
 cross_add_declared_keys(struct cross *cross)
 {
     uint32_t selected = cross->client.db, count, i;
     const struct store_key *keys;
 
     cross->client.db = cross->op->db;
+    cross_swap_keys(cross, &cross->call_keys);
     if (!cmd_locate(&cross->call, false)) cross_no_memory(cross);
+    cross_swap_keys(cross, &cross->call_keys);
     cross->client.db = selected;
     keys = cmd_located_keys(&cross->call, &count);
     for (i = 0; i < count && cross_is_running(cross); i++)

@@ -140,8 +140,11 @@ struct cross {
     int64_t renew_ms;
     uint64_t slice_us, slice_ticks, slice_work;
 
-    struct cmd_call call; /* the outermost command */
-    struct bytes *args;   /* owned; its arguments */
+    /* The outermost command. Only a copy may be run or located again. */
+    struct cmd_call call;
+    struct bytes *args;         /* owned; its arguments */
+    struct key_list call_keys;  /* its keys */
+    struct key_list fiber_keys; /* the worker's list while the fiber runs */
     struct client client;
     struct reply reply;
     struct buf killed;      /* of an EXEC: varint command, bytes reply */
@@ -158,7 +161,6 @@ struct cross {
     bool is_contended;  /* it takes its leases in order */
     bool has_committed; /* something may have been written */
     bool needs_leases;  /* it cannot be a short commit */
-    bool guards_claim;  /* noted while the call's keys are still located */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
     struct cross_lock lock;
 
@@ -280,6 +282,8 @@ void cross_tell_sites(struct cross *cross, bool keeps);
 /* Drop the keys that the outermost command does not name. No step or plan may
  * refer to any key. */
 void cross_forget_keys(struct cross *cross);
+/* Exchange a list of located keys with the worker's. */
+void cross_swap_keys(struct cross *cross, struct key_list *list);
 /* Locate cross->call, and add the keys that it names. */
 void cross_add_declared_keys(struct cross *cross);
 /* Return an id for a commit or flush of the transaction. */

@@ -124,26 +124,15 @@ add_group(const struct cmd_call *call, const struct divider *divider,
           const uint64_t *groups, uint16_t *part_of, uint32_t first,
           uint16_t part)
 {
-    uint32_t step = (uint32_t)call->spec->key_step;
-    struct store_key keys[UINT8_MAX];
-    struct bytes args[UINT8_MAX];
-    struct cmd_call one = *call;
+    struct key_share share;
 
-    args[0] = call->args[0];
-    one.args = args;
-    one.keys = keys;
-    one.key = call->keys[first];
-    one.arg_count = 1;
-    one.key_count = 0;
-    for (uint32_t i = first;
-         i < call->key_count && one.arg_count + step <= ARRAY_LEN(args); i++) {
+    key_share_begin(&share, call);
+    for (uint32_t i = first; i < call->key_count; i++) {
         if (groups[i] != groups[first]) continue;
+        if (!key_share_add(&share, call, i)) break;
         part_of[i] = part;
-        keys[one.key_count++] = call->keys[i];
-        for (uint32_t k = 0; k < step; k++)
-            args[one.arg_count++] = call->args[1 + i * step + k];
     }
-    divider->add(divider->self, &one, groups[first]);
+    divider->add(divider->self, &share.call, groups[first]);
 }
 
 static void

@@ -22,6 +22,40 @@ struct divider {
     void *self;
 };
 
+/* MGET, MSET, DEL or the like, with only some of its keys. */
+struct key_share {
+    struct cmd_call call;
+    struct store_key keys[UINT8_MAX];
+    struct bytes args[UINT8_MAX];
+};
+
+static inline void
+key_share_begin(struct key_share *share, const struct cmd_call *whole)
+{
+    share->args[0] = whole->args[0];
+    share->call = *whole;
+    share->call.args = share->args;
+    share->call.keys = share->keys;
+    share->call.arg_count = 1;
+    share->call.key_count = 0;
+}
+
+/* Add key number `at` with its arguments. Return false if it does not fit. */
+static inline bool
+key_share_add(struct key_share *share, const struct cmd_call *whole,
+              uint32_t at)
+{
+    uint32_t step = (uint32_t)whole->spec->key_step;
+    struct cmd_call *call = &share->call;
+
+    if (call->arg_count + step > ARRAY_LEN(share->args)) return false;
+    if (call->key_count == 0) call->key = whole->keys[at];
+    share->keys[call->key_count++] = whole->keys[at];
+    for (uint32_t i = 0; i < step; i++)
+        share->args[call->arg_count++] = whole->args[1 + at * step + i];
+    return true;
+}
+
 /* Make the located call of an item, with the proxy as its client. Return false
  * without memory. */
 WARN_UNUSED bool divide_locate(struct coord *coord,

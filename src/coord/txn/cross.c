@@ -23,6 +23,7 @@
 #include "coord/queue/late_delete.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
+#include "coord/route.h"
 #include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_copies.h"
@@ -37,6 +38,7 @@
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
 #include "coord/waits.h"
+#include "coord/windows/join.h"
 #include "redis/command/acl/permit.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/clock.h"
@@ -624,12 +626,41 @@ is_late_delete(const struct cross *cross)
            abandoned_check_op(cross->coord, cross->op);
 }
 
+bool
+cross_is_optional(const struct coord *coord, const struct cmd_call *call)
+{
+    if (call->spec->route != CMD_ROUTE_SPLIT ||
+        coord->env->limits.has_set_isolation ||
+        quorum_of_call(coord, call).mode == MODE_STRICT)
+        return false;
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        if (window_lacks_quorum(coord, call->keys[i].slot)) return true;
+    }
+    return false;
+}
+
+/* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. */
+static bool
+must_be_split(const struct cross *cross)
+{
+    const struct cmd_call *call = &cross->call;
+    bool lacks_keys =
+        cross->ending == CROSS_RETRY ||
+        (cross->ending == CROSS_ANSWERED &&
+         reply_is_error_of(buf_bytes(&cross->verdict), "NOQUORUM "));
+
+    return lacks_keys && !cross->has_committed &&
+           !route_has_one_set(cross->coord, call->keys, call->key_count) &&
+           cross_is_optional(cross->coord, call);
+}
+
 static struct outcome
 conclude(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
 
-    if (cross->ending == CROSS_NEEDLESS || is_late_delete(cross)) {
+    if (cross->ending == CROSS_NEEDLESS || is_late_delete(cross) ||
+        must_be_split(cross)) {
         op->history &= (uint16_t)~OP_CROSS;
         waits_stop_timeout(op, WAIT_TURN, coord_now(coord));
         return outcome_wait(op, WAIT_TURN);

@@ -71,29 +71,47 @@ make_request(struct cross *cross, struct request *request, uint32_t site)
     request_add_site(cross, request, site);
 }
 
-/* Send and free the requests. */
-static void
-commit_round(struct cross *cross, struct request *requests, uint32_t count)
+/* Another transaction may have the keys for now, as at a new primary. */
+static bool
+may_pass_later(struct bytes reply)
+{
+    return branch_result_is(reply, BRANCH_LOST) ||
+           branch_result_is(reply, BRANCH_LOCKED);
+}
+
+/* Send and free the requests. `sites` has their sites, or is NULL if one
+ * request has all. Return true if a site must be sent its request again,
+ * because others have written. */
+static bool
+commit_round(struct cross *cross, struct request *requests,
+             const uint32_t *sites, uint32_t count)
 {
     struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    bool has_replies, must_resend = false;
     struct wire_reader rest;
-    bool has_replies;
     uint32_t i;
 
     for (i = 0; i < count; i++)
         request_send(cross, &requests[i], parts, "kula.commit", RING_NOBODY);
     has_replies = cross_round(cross, parts);
-    for (i = 0; i < count; i++) {
-        if (has_replies) {
-            struct bytes reply = buf_bytes(&parts->part[i].reply);
-
-            cross->is_in_doubt |= !request_was_refused(reply);
-            cross->has_committed |= cross->is_in_doubt;
-            if (request_check(cross, reply, &rest))
-                request_read_answers(cross, &requests[i], &rest);
-        }
-        request_deinit(&requests[i]);
+    for (i = 0; has_replies && i < count; i++) {
+        cross->is_in_doubt |=
+            !request_was_refused(buf_bytes(&parts->part[i].reply));
+        cross->has_committed |= cross->is_in_doubt;
     }
+    for (i = 0; has_replies && i < count; i++) {
+        struct bytes reply = buf_bytes(&parts->part[i].reply);
+
+        if (sites != NULL && cross->is_in_doubt && may_pass_later(reply)) {
+            cross_sites(cross)[sites[i]].is_committed = false;
+            must_resend = true;
+        } else if (request_check(cross, reply, &rest)) {
+            request_read_answers(cross, &requests[i], &rest);
+        }
+    }
+    for (i = 0; i < count; i++)
+        request_deinit(&requests[i]);
+    return must_resend;
 }
 
 static bool
@@ -131,6 +149,9 @@ next_writers(const struct cross *cross, uint32_t *sites)
 static void
 commit_sites(struct cross *cross, uint32_t writers)
 {
+    enum { TIMEOUTS = 4 }; /* longer than the lease of a lost coordinator */
+    int64_t until_ms =
+        coord_now(cross->coord) + TIMEOUTS * (int64_t)cross->coord->timeout_ms;
     struct request *requests = mem_must_array(NULL, writers, sizeof(*requests));
     uint32_t *sites = mem_must_array(NULL, writers, sizeof(*sites));
     uint32_t count, i;
@@ -143,7 +164,12 @@ commit_sites(struct cross *cross, uint32_t writers)
             if (writers > 1) requests[i].flags |= BRANCH_ONE_OF_MANY;
             cross_sites(cross)[sites[i]].is_committed = true;
         }
-        commit_round(cross, requests, count);
+        if (!commit_round(cross, requests, sites, count)) continue;
+        /* The other transaction may be waiting for these leases. */
+        cross_tell_sites(cross, false);
+        if (coord_now(cross->coord) >= until_ms)
+            cross_abandon(cross, CROSS_RETRY);
+        if (cross_is_running(cross)) cross_sleep(cross, RETRY_MS);
     }
     mem_free(sites);
     mem_free(requests);
@@ -164,7 +190,7 @@ commit_once(struct cross *cross)
         cross_require_leases(cross);
         make_request(cross, &request,
                      cross_site_count(cross) > 1 ? CROSS_NOWHERE : 0);
-        commit_round(cross, &request, 1);
+        (void)commit_round(cross, &request, NULL, 1);
         return;
     }
     if (writers > 0 && cross_phases_run(cross)) return;

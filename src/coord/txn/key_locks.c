@@ -263,6 +263,21 @@ is_stuck(const struct coord *coord, int64_t since_ms)
     return most_ms > 0 && age_ms >= most_ms && age_ms >= 4 * coord->timeout_ms;
 }
 
+/* A hold that an outage has kept is about to end when the quorum returns. An
+ * error then could refuse one part of a write whose others have run. */
+static bool
+is_overdue(const struct coord *coord, const struct ledger_record *holder)
+{
+    const struct generation *present = &coord->ordered.sets->present;
+
+    if (!is_stuck(coord, holder->since_ms)) return false;
+    if (!ledger_is_hold(&holder->note) || present->table == NULL) return true;
+    for (uint32_t i = 0; i < present->table->count; i++) {
+        if (!is_stuck(coord, present->views[i].outage.ended_ms)) return false;
+    }
+    return true;
+}
+
 bool
 set_locks_has_stuck_lock(const struct coord *coord)
 {
@@ -306,7 +321,7 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
             call->reply,
             "NOQUORUM a key is held by a write whose order is at owners "
             "that cannot be reached; nothing was written");
-    } else if (is_stuck(coord, holder->since_ms)) {
+    } else if (is_overdue(coord, holder)) {
         reply_error(call->reply,
                     lock_id_is_outer(holder->note.transaction)
                         ? ALL_KEYS_BUSY_ERROR

@@ -2,6 +2,8 @@
 
 #include "base/dlist.h"
 #include "cluster/replication/host/execution.h"
+#include "cluster/replication/host/forks/sloppy.h"
+#include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -183,6 +185,24 @@ follows_messages(const struct coord *coord, const struct cmd_call *call)
     return false;
 }
 
+/* An owner that acts for a set can evict from it only once it has forked.
+ * Return true if it has just done so for this call. */
+static bool
+forks_to_evict(struct coord *coord, struct cmd_call *call)
+{
+    struct sets *sets = coord->ordered.sets;
+    bool is_acting = false, has_forked;
+
+    for (uint32_t i = 0; i < call->key_count && !coord_is_alone(coord); i++)
+        is_acting |= !sets_is_ordered(sets, call->keys[i].slot);
+    if (!is_acting || gates_has_room(call)) return false;
+    waiting_lock(coord);
+    guard_exclude(sets);
+    has_forked = sloppy_allow_eviction(sets);
+    sets_leave(sets);
+    return has_forked;
+}
+
 /* A relay keeps to the primary that it has chosen, which has the staged keys.
  */
 static struct branch *
@@ -238,6 +258,8 @@ participant_stage(struct coord *coord, struct routing *routing,
     renew(coord, branch);
     if (branch->onward != RING_NOBODY)
         return forward_call(coord, op, call, branch->onward);
+    if ((head.flags & BRANCH_NEEDS_ROOM) && forks_to_evict(coord, call))
+        return outcome_wait(op, WAIT_ADMISSION);
     /* Other keys of its slots must not wait for a holder that is down. */
     if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, WAIT_KEY);
     if (!take_leases(coord, op, branch, &head)) {

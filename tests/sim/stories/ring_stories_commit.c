@@ -1114,3 +1114,164 @@ FULL_CASE(ring_commit, shared_batches_survive_a_crash_at_many_moments)
     for (uint64_t seed = 3; seed <= 20; seed++)
         push_through_a_crash(seed);
 }
+
+/* ---- Plain writes while {b} has no quorum ---- */
+
+static struct scene
+forked_scene(void)
+{
+    struct scene scene;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    sim_crash(scene.sim, scene.b[0], false);
+    sim_crash(scene.sim, scene.b[1], false);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    return scene;
+}
+
+static void
+expect_both(const struct scene *scene, const char *line, const char *value)
+{
+    char reply[64];
+
+    (void)snprintf(reply, sizeof(reply), "*2\r\n%s\r\n%s\r\n", value, value);
+    SAYS(scene->sim, scene->coordinator, with_b(scene, line), reply);
+}
+
+/* Each write starts at one of the two nodes that execute it. */
+CASE(ring_sloppy, concurrent_writes_take_one_order_in_all_sets)
+{
+    const char *rivals[] = {"MSET {a} 2 {?} 2\r\n", "DEL {a} {?}\r\n"};
+    struct scene scene = forked_scene();
+    struct sim *sim = scene.sim;
+
+    for (size_t i = 0; i < ARRAY_LEN(rivals); i++) {
+        char a[16];
+
+        sim_say(sim, scene.a[0], 0, with_b(&scene, "MSET {a} 1 {?} 1\r\n"));
+        sim_say(sim, scene.b[2], 0, with_b(&scene, rivals[i]));
+        cr_assert(strcmp(sim_hear(sim, scene.a[0], 0, 1), "+OK\r\n") == 0);
+        cr_assert(sim_hear(sim, scene.b[2], 0, 1)[0] != '-');
+        (void)snprintf(a, sizeof(a), "%s",
+                       sim_call(sim, scene.a[0], with_b(&scene, "GET {a}")));
+        SAYS(sim, scene.a[0], with_b(&scene, "GET {?}"), a);
+    }
+    sim_free(sim);
+}
+
+CASE(ring_sloppy, a_full_node_refuses_the_whole_mset)
+{
+    struct scene scene = forked_scene();
+
+    store_limit(sim_store(scene.sim, scene.a[0]), 1, POLICY_NOEVICTION);
+    REFUSES(scene.sim, scene.coordinator, with_b(&scene, "MSET {a} 1 {?} 1"),
+            "-OOM");
+    expect_both(&scene, "MGET {a} {?}", "$-1");
+    sim_free(scene.sim);
+}
+
+/* Its node has no other keys to evict, and has yet to fork. */
+CASE(ring_sloppy, a_full_cache_evicts_for_an_mset)
+{
+    struct scene scene;
+    struct store *store;
+    struct sets *sets;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    store = sim_store(scene.sim, scene.b[2]);
+    sets = sim_sets(scene.sim, scene.b[2]);
+    for (int i = 0, count = 0; count < 40; i++) {
+        char key[16], line[64];
+
+        (void)snprintf(key, sizeof(key), "%d", i);
+        if (sets_id(sets, store_key(store, 0, bytes_str(key)).slot) !=
+            sets_id(sets, store_key(store, 0, bytes_of(&scene.tag, 1)).slot))
+            continue;
+        (void)snprintf(line, sizeof(line), "SETRANGE %s 500000 x", key);
+        SAYS(scene.sim, scene.b[0], line, ":500001\r\n");
+        count++;
+    }
+    sim_crash(scene.sim, scene.b[0], false);
+    sim_crash(scene.sim, scene.b[1], false);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    store_limit(store, (uint64_t)store_used_bytes(store) * 3 / 4,
+                POLICY_ALLKEYS_LRU);
+    SAYS(scene.sim, scene.coordinator, with_b(&scene, "MSET {a} 1 {?} 1"),
+         "+OK\r\n");
+    sim_free(scene.sim);
+}
+
+/* The first lease ends with its link, and passes to a rival. */
+CASE(ring_sloppy, a_part_that_has_lost_its_lease_is_sent_again)
+{
+    struct scene scene = forked_scene();
+    struct sim *sim = scene.sim;
+    uint32_t first = scene.a[0], last = scene.b[2];
+
+    if (sim_ring_view(sim, first)->self > sim_ring_view(sim, last)->self) {
+        first = scene.b[2];
+        last = scene.a[0];
+    }
+    sim_slow(sim, last, scene.coordinator, 200);
+    sim_say(sim, scene.coordinator, 0,
+            with_b(&scene, "MULTI\r\nSET {a} 1\r\nSET {?} 1\r\nEXEC\r\n"));
+    (void)sim_run_for(sim, 30);
+    sim_say(sim, first, 0,
+            with_b(&scene, "MULTI\r\nDEL {a}x {?}x\r\nEXEC\r\n"));
+    sim_reset_between(sim, scene.coordinator, first);
+    cr_assert(eq(str, (char *)(uintptr_t)sim_hear(sim, scene.coordinator, 0, 4),
+                 "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n"));
+    expect_both(&scene, "MGET {a} {?}", "$1\r\n1");
+    sim_free(sim);
+}
+
+/* The piece is old by then, but about to end. */
+CASE(ring_sloppy, a_write_waits_for_a_stuck_piece_when_the_quorum_returns)
+{
+    struct scene scene;
+    struct sim *sim;
+
+    has_windows = true;
+    scene = scene_of(&QUICK);
+    sim = scene.sim;
+    begin(&scene, "SET {?}n old");
+    run_until_recorded(&scene, scene.a);
+    sim_crash(sim, scene.coordinator, false);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_crash(sim, scene.a[i], false);
+    (void)sim_run_for(sim, STUCK_MS);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_start(sim, scene.a[i]);
+    for (int64_t until_ms = sim_now_ms(sim) + RECOVERY_MS;
+         sim_now_ms(sim) < until_ms;)
+        SAYS(sim, scene.b[0], with_b(&scene, "SET {?}n 1"), "+OK\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_sloppy, an_mset_passes_a_stuck_piece)
+{
+    struct scene scene;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    get_stuck(&scene, "SET {?}n old");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "MSET {a} 1 {?}n 1"), "+OK\r\n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
+    sim_free(scene.sim);
+}
+
+CASE(ring_sloppy, an_mset_goes_on_without_any_owner)
+{
+    struct scene scene = forked_scene();
+
+    sim_crash(scene.sim, scene.b[2], false);
+    for (int i = 0; i < 2; i++) {
+        SAYS(scene.sim, scene.coordinator, with_b(&scene, "MSET {a} 1 {?} 1"),
+             "+OK\r\n");
+        (void)sim_run_for(scene.sim, STUCK_MS);
+    }
+    expect_both(&scene, "MGET {a} {?}", "$1\r\n1");
+    sim_free(scene.sim);
+}

@@ -292,6 +292,8 @@ pending_handover(struct worker *worker)
         return "cluster clients";
     if (failover_host_has_clients(worker->node, worker->env->now_ms))
         return "clients that were sent MOVING";
+    /* No write has waited for them, and an orderly stop reports no loss. */
+    if (lanes_have_events(worker->node->shared.hub)) return "keyspace events";
     return NULL;
 }
 

@@ -94,7 +94,7 @@ void
 arrival_reset(struct hub *hub, struct hub_peer *peer)
 {
     buf_deinit(&peer->marks);
-    peer->lane_end = peer->message_end = 0;
+    peer->lane_end = peer->event_end = peer->message_end = 0;
     peer->is_behind = peer->is_lagging = peer->is_overdue = false;
     arrival_wake(hub);
 }

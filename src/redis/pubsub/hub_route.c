@@ -154,6 +154,9 @@ deliver_to_peer(struct hub *hub, struct hub_peer *peer,
     hub_route_to_peer(hub, peer, item);
     if (delivery->is_awaited && item->number != 0 && feed_is_open(&peer->feed))
         peer->lane_end = hub_peer_end(peer);
+    if (!delivery->is_awaited && feed_is_open(&peer->feed) &&
+        (item->type == ITEM_MESSAGE || item->type == ITEM_GAP))
+        peer->event_end = hub_peer_end(peer);
     if (delivery->is_awaited)
         arrival_mark(hub, peer, item->name, &delivery->sent->receipt);
     delivery->sent->is_congested |= hub_route_is_congested(peer);

@@ -76,6 +76,7 @@ struct hub_peer {
     uint64_t sent_ticket, acked_ticket, seen_ticket; /* of ITEM_SYNC */
     uint64_t last_item;                              /* hub.item_serial */
     uint64_t lane_end;      /* the feed's offset behind a lane's last message */
+    uint64_t event_end;     /* likewise the last event, or gap of a channel */
     uint64_t opened_ticket; /* signals.confirmed when the feed started */
     uint64_t wake_ticket;   /* waking.c waits for its ACK; 0: it does not */
     int64_t flush_ms; /* the feed is silent: the next flush; otherwise 0 */

@@ -329,6 +329,24 @@ lanes_have_messages(struct hub *hub)
 }
 
 bool
+lanes_have_events(struct hub *hub)
+{
+    struct dlist *link;
+    bool has_any;
+
+    lock_take(&hub->lock);
+    has_any = !dlist_is_empty(&hub->lanes);
+    DLIST_FOR(link, &hub->peers) {
+        const struct hub_peer *peer = PEER_OF(link);
+
+        has_any |=
+            hub_peer_is_present(peer) && peer->event_end > peer->feed.acked;
+    }
+    lock_drop(&hub->lock);
+    return has_any;
+}
+
+bool
 lanes_have_slot(struct hub *hub, uint32_t slot)
 {
     struct dlist *link;

@@ -55,6 +55,8 @@ uint64_t lanes_unpin(struct hub *hub);
 uint64_t lanes_dropped(const struct hub *hub);
 /* Return true while a write's messages have yet to get to a reachable node. */
 bool lanes_have_messages(struct hub *hub);
+/* The same for keyspace events. */
+bool lanes_have_events(struct hub *hub);
 /* Return true while a write on that slot waits for its messages to arrive. */
 bool lanes_have_slot(struct hub *hub, uint32_t slot);
 /* Make lanes_fill() take the messages too, and note that the set is pinned.

@@ -231,7 +231,7 @@ def free_pairs(count):
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
                cores=(0,), datacenters=1, program=None,
-               options_of=lambda number: (), saves=False):
+               options_of=lambda number: (), saves=True):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by.
     Node i is in data centre i % datacenters, and each has three copies.
@@ -295,16 +295,18 @@ def wait_for_ring(nodes: list[Server]) -> None:
         raise Failure("the ring did not come up: " + done.stdout)
 
 
-def start_replicated(stack, address_of=None, cores=(0,), saves=False):
+def start_replicated(stack, address_of=None, cores=(0,), saves=True,
+                     options=()):
     """A Redis and two replicas of it. address_of is as for start_ring."""
     servers = [stack.enter_context(
-        start("redis", ["--repl-diskless-sync-delay", 0], cores=cores,
-              saves=saves))]
+        start("redis", ["--repl-diskless-sync-delay", 0, *options],
+              cores=cores, saves=saves))]
     host = address_of(0, servers[0].port) if address_of else "127.0.0.1"
     primary = f"{host} {servers[0].port}"
     while len(servers) < 3:
         servers.append(stack.enter_context(
-            start("redis", ["--replicaof", primary], cores=cores, saves=saves)))
+            start("redis", ["--replicaof", primary, *options], cores=cores,
+                  saves=saves)))
     wait_for_replicas(servers[0], 2)
     return servers
 

@@ -6,7 +6,7 @@ import time
 import bench
 import values
 
-MOST_RAM, LEAST_KEYS = 1.4, 2.0
+MOST_RAM, LEAST_KEYS = 0.47, 2.0
 BATCH = 50
 
 
@@ -27,10 +27,10 @@ def write(servers: list[bench.Server], number: int, size: int) -> int:
 
 
 def measure_ram(size: int, wait: int) -> list[int]:
-    """Return the growth in MiB of three nodes, and of one peer."""
+    """Return the growth in MiB of three nodes, and of a peer with two replicas."""
     with contextlib.ExitStack() as stack:
         groups = [bench.start_ring(stack, None, 2),
-                  [stack.enter_context(bench.start("redis"))]]
+                  bench.start_replicated(stack)]
         empty = [sum(server.settled_rss_bytes() for server in group)
                  for group in groups]
         write([group[0] for group in groups], 0, size)
@@ -55,7 +55,7 @@ def report(size: int, wait: int) -> bool:
     ram, keys = measure_ram(size, wait), measure_keys(size)
     cost, gain = (ours / max(theirs, 1) for ours, theirs in (ram, keys))
     bench.table(["", "kula", "redis", "kula/redis", "wanted", ""], [
-        ["MiB of three nodes, and of one", *ram, f"{cost:.2f}",
+        ["MiB of three copies", *ram, f"{cost:.2f}",
          f"<= {MOST_RAM}", bench.mark(cost <= MOST_RAM)],
         ["keys in a full cache", *keys, f"{gain:.2f}",
          f">= {LEAST_KEYS}", bench.mark(gain >= LEAST_KEYS)]])

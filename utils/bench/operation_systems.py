@@ -123,7 +123,7 @@ class Kula(System):
     def __init__(self, stack: contextlib.ExitStack, options: list[str]) -> None:
         super().__init__(stack)
         self.ctl = bench.find_binary("KULA_CTL", "src/kula-ctl")
-        self.options = ["--appendonly", "yes", *options]
+        self.options = options
         self.servers = bench.start_ring(
             stack, None, 2, cores=(), options=self.options,
             options_of=lambda number: ["--rack", f"r{number}"])
@@ -145,7 +145,7 @@ class Kula(System):
         self.servers.append(self.stack.enter_context(bench.start(
             "kula", ["--ring-seeds", f"127.0.0.1:{self.servers[0].bus_port}",
                      "--datacenter", "dc1", "--rack", "r3", *self.options],
-            cores=())))
+            cores=(), saves=True)))
         return self.servers[-1]
 
     def remove_node(self) -> None:
@@ -157,7 +157,7 @@ class Kula(System):
 
 
 class Valkey(System):
-    """A primary and one replica, each with an append-only file."""
+    """A primary and two replicas, each with an append-only file."""
 
     name = "Valkey"
 
@@ -165,30 +165,31 @@ class Valkey(System):
         super().__init__(stack)
         program = Path(bench.find_binary("REDIS_SERVER", "redis-server"))
         self.cli = str(program.with_name(program.name.replace("server", "cli")))
-        options = ["--appendonly", "yes", "--repl-diskless-sync-delay", "0",
-                   "--repl-backlog-size", "64mb"]  # as large as Kula's
-        primary = stack.enter_context(bench.start("redis", options, cores=()))
-        self.servers = [primary, stack.enter_context(bench.start(
-            "redis", [*options, "--replicaof", f"127.0.0.1 {primary.port}"],
-            cores=()))]
+        self.servers = bench.start_replicated(
+            stack, cores=(), saves=False,
+            options=["--appendonly", "yes",
+                     "--repl-backlog-size", "64mb"])  # as large as Kula's
 
     def await_health(self) -> None:
-        primary, replica = self.servers
+        primary, *replicas = self.servers
         offset = primary.stat("master_repl_offset", "replication")
-        until(lambda: "link_status:up" in replica.call("INFO", "replication")
-              and replica.stat("slave_repl_offset", "replication") >= offset)
+        until(lambda: all(
+            "link_status:up" in replica.call("INFO", "replication")
+            and replica.stat("slave_repl_offset", "replication") >= offset
+            for replica in replicas))
 
     def backup(self) -> None:
         self.tool(self.cli, "--rdb", self.folder / "dump.rdb")
 
     def restore(self) -> None:
-        primary, replica = self.servers
+        primary, *replicas = self.servers
         for server in self.servers:
             self.empty(server)
         shutil.move(self.folder / "dump.rdb", primary.dir)
         primary.command += ["--appendonly", "no"]  # or it ignores dump.rdb
         self.start(primary)
         del primary.command[-2:]
-        self.start(replica)
+        for replica in replicas:
+            self.start(replica)
         self.await_health()
         primary.call("CONFIG", "SET", "appendonly", "yes")

@@ -488,6 +488,21 @@ add_open_shares(struct sim *sim, uint32_t node, size_t total)
     store_unlock(store, key.slot);
 }
 
+static struct stamp
+base_of(struct sim *sim, uint32_t node)
+{
+    struct store *store = sim_store(sim, node);
+    struct store_key key = store_key(store, 0, BYTES_LIT("n"));
+    struct record record;
+    struct stamp base;
+
+    store_lock(store, key.slot);
+    cr_assert(store_record(store, &key, sim_wall_ms(sim, node), &record));
+    base = counter_base_stamp(record.value);
+    store_unlock(store, key.slot);
+    return base;
+}
+
 /* The fork folds the primary's share, to which the primary goes on adding. */
 CASE(ring_counters, one_with_too_many_open_shares_heals)
 {
@@ -503,6 +518,8 @@ CASE(ring_counters, one_with_too_many_open_shares_heals)
         add_open_shares(sim, owners[i], COUNTER_SHARES_MAX);
     fork_at(sim, owners, owners[2]);
     increments(sim, owners[2], "n", 10);
+    /* Otherwise it would export increments that may never commit. */
+    cr_assert(!stamp_is_provisional(base_of(sim, owners[2])));
     increments(sim, owners[0], "n", 10);
     heals_to(sim, "$2\r\n21\r\n");
     has_ttl(sim, NODES);

@@ -73,7 +73,7 @@ def test_a_transaction_cannot_grow_far_beyond_maxmemory(start_ring, count):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("extra", ["PING", "INFO"])
+@pytest.mark.parametrize("extra", ["PING", "INFO", "DBSIZE"])
 def test_a_refused_transaction_leaves_nothing_in_the_log(nodes, extra):
     client = nodes[0].client()
     client.set("{a}old", "kept")
@@ -89,6 +89,23 @@ def test_a_refused_transaction_leaves_nothing_in_the_log(nodes, extra):
         client = nodes[0].start().client()
     assert sorted(wait_for(client.keys)) == ["{a}new", "{a}old"]
     assert client.get("{a}old") == "kept"
+
+
+def test_a_transaction_with_a_flush_is_whole_or_absent(start_node):
+    client = start_node(*LIMITS, "--maxmemory", "40mb").client()
+
+    def grow(pipeline):
+        pipeline.set("source", "x" * 1000000)
+        for i in range(60):
+            pipeline.copy("source", i)
+        return pipeline
+
+    client.set("old", "kept")
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        grow(client.pipeline()).flushdb().execute(raise_on_error=False)
+    assert client.keys() == ["old"]
+    pipeline = grow(client.pipeline().flushdb()).dbsize().flushdb()
+    assert pipeline.execute() == [True] * 62 + [61, True]
 
 
 @pytest.mark.ci

@@ -345,9 +345,8 @@ run_queue(struct cmd_call *call, const struct multi_state *multi, bool may_stop)
     struct whole_exec exec;
 
     call->client->running = multi;
-    whole_exec_begin(&exec, call,
-                     may_stop && !(multi->flags & (CMD_NESTS | CMD_WHOLE)));
-    /* No undo log covers a command over all keys, but the limit must hold. */
+    whole_exec_begin(&exec, call, may_stop && !(multi->flags & CMD_NESTS));
+    /* A script has its own undo log, and the limit must hold for it. */
     if (UNLIKELY(may_stop) && !exec.can_undo) effects_begin(call, false);
     reply_array(call->reply, multi->count);
     for (i = 0; i < multi->count; i++) {

@@ -47,8 +47,13 @@ whole_exec_run_saved(struct whole_exec *exec, struct cmd_call *inner)
 {
     struct effects *effects = &inner->env->effects;
 
-    if (!effects->has_refused && (inner->spec->flags & CMD_WRITE))
+    if (effects->has_refused) return;
+    if ((inner->spec->flags & CMD_WRITE) && cmd_is_over_all_keys(inner->spec)) {
+        saved_keys_deinit(&exec->point.keys);
+        whole_exec_begin(exec, inner, false);
+    } else if (inner->spec->flags & CMD_WRITE) {
         effects->has_refused = !save_keys(&exec->point.keys, inner);
+    }
     if (!effects->has_refused) cmd_run_locked(inner);
 }
 

@@ -5,6 +5,7 @@
  * it may take the store past maxmemory. Stopping there needs an undo log, which
  * would slow every transaction. So only one that may reach those limits keeps
  * such a log. Any other is exempt from them, and runs to its end as in Redis.
+ * So does the rest of a transaction after a flush, which cannot be undone.
  */
 #ifndef REDIS_COMMAND_TXN_WHOLE_EXEC_H
 #define REDIS_COMMAND_TXN_WHOLE_EXEC_H

@@ -332,6 +332,53 @@ scan_few(struct coord *coord, const struct cmd_call *call,
                : 0;
 }
 
+static void
+add_object(void *context, const struct object *object)
+{
+    add_key(context, object_key(object));
+}
+
+/* Return true if the request is for all slots, as in an undivided ring. The
+ * store then answers it at one moment. */
+static bool
+is_for_all(struct coord *coord, const struct found_keys *found)
+{
+    struct found_keys probe = {.assigned = found->assigned};
+    struct slot_bitmap assigned;
+
+    return read_assignment(coord, &probe, &assigned) ==
+               coord->view->slot_count &&
+           !cmd_keys_are_moving(coord->env->shared);
+}
+
+/* Return the slots served. */
+static uint32_t
+find_keys(struct coord *coord, const struct cmd_call *call,
+          struct found_keys *found)
+{
+    if (!is_for_all(coord, found))
+        return visit_slots(coord, call, 0, look_for_keys, found);
+    (void)store_scan(coord->store, call->client->db, (struct store_span){0},
+                     UINT64_MAX, false, coord_wall(coord), add_object, found);
+    return coord->view->slot_count;
+}
+
+static void
+find_any(struct coord *coord, const struct cmd_call *call,
+         struct found_keys *found)
+{
+    struct buf name = {0};
+
+    if (!is_for_all(coord, found)) {
+        (void)visit_slots(coord, call, (uint32_t)hash_mix(found->pick, 1),
+                          look_for_any, found);
+    } else if (store_random(coord->store, call->client->db, false,
+                            coord_wall(coord), &name)) {
+        pick_key(found, buf_bytes(&name));
+    }
+    buf_deinit(&name);
+}
+
 /* The internal command starts at word `at`. An assignment precedes it unless
  * that is 0. */
 static struct outcome
@@ -362,23 +409,23 @@ serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
 
         slots = read_assignment(coord, &found, &assigned);
         found.count =
-            census_count(coord->store, call->client->db, &assigned, true);
+            is_for_all(coord, &found)
+                ? census_count_all(coord->store, call->client->db, true)
+                : census_count(coord->store, call->client->db, &assigned, true);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_int(reply, (int64_t)found.count);
     } else if (spec->merge != CMD_MERGE_ANY) {
         found.pattern = call->args[at + 1];
-        slots = spec->merge == CMD_MERGE_CONCAT
-                    ? visit_slots(coord, call, 0, look_for_keys, &found)
-                    : scan_few(coord, call, &found);
+        slots = spec->merge == CMD_MERGE_CONCAT ? find_keys(coord, call, &found)
+                                                : scan_few(coord, call, &found);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_array(reply, (int64_t)found.count);
         reply_raw(reply, buf_bytes(&found.out));
         if (found.out.used > found.most) reply->is_broken = true;
     } else {
-        (void)visit_slots(coord, call, (uint32_t)hash_mix(found.pick, 1),
-                          look_for_any, &found);
+        find_any(coord, call, &found);
         if (found.count > 0) {
             reply_raw(reply, buf_bytes(&found.out));
         } else if (found.is_partial) {

@@ -1,7 +1,10 @@
 #include "storage/store/census.h"
 
+#include "storage/store/freeze.h"
 #include "storage/store/moving.h"
 #include "storage/store/slot.h"
+
+#include <string.h>
 
 /* Few samples per slot keep one hash tag from deciding. */
 enum { SAMPLES_WANTED = 32, SAMPLES_PER_SLOT = 8, BUCKETS_MAX = 512 };
@@ -55,6 +58,23 @@ census_count(struct store *store, uint32_t db, const struct slot_bitmap *slots,
         }
     }
     return sum;
+}
+
+uint64_t
+census_count_all(struct store *store, uint32_t db, bool may_wait)
+{
+    struct slot_bitmap slots;
+    uint64_t keys;
+
+    if (store->ring == NULL || !store_has_marked_slots(store))
+        return store_count(store, db);
+    if (!may_wait) {
+        memset(&slots, 0xff, sizeof(slots));
+        return census_count(store, db, &slots, false);
+    }
+    keys = freeze_begin(store, db, &slots);
+    freeze_end(store, &slots);
+    return keys;
 }
 
 struct sampling {

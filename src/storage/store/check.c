@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "storage/store/collections/collection_entry.h"
+#include "storage/store/counts.h"
 #include "storage/store/databases.h"
 #include "storage/store/detached.h"
 #include "storage/store/entry.h"
@@ -230,8 +231,8 @@ store_ok(const struct store *store)
         }
     }
     for (i = 0; i < STORE_DBS; i++) {
-        if (atomic_load(&store->keys[i]) != dbs[i].keys) return false;
-        if (atomic_load(&store->expires[i]) != dbs[i].expires) return false;
+        if (counts_totals(store, i).keys != dbs[i].keys) return false;
+        if (counts_totals(store, i).expires != dbs[i].expires) return false;
     }
     if (store->ring != NULL) {
         struct store_ring_stats stats;

@@ -1,15 +1,63 @@
 #include "storage/store/counts.h"
 
+#include "base/fiber.h"
 #include "storage/store/merge/receipts.h"
 #include "storage/store/replicate.h"
 #include "storage/store/store.h"
 #include "storage/store/tier.h"
 
+thread_local struct counts_pending counts_pending;
+
+/* No client counts the keys in a store of hints. */
+USES_THREAD_LOCAL void
+counts_defer(struct store *store, uint32_t slot, uint32_t db,
+             struct db_totals delta)
+{
+    struct counts_pending *pending = &counts_pending;
+
+    if (pending->store == store) {
+        if (db < pending->first_db) pending->first_db = db;
+        if (db > pending->last_db) pending->last_db = db;
+    } else if (pending->store == NULL && !store->is_held &&
+               lock_is_taken(&store->slots[slot].lock)) {
+        pending->store = store;
+        pending->first_db = pending->last_db = db;
+    } else {
+        counts_add_totals(store, db, delta);
+        return;
+    }
+    pending->dbs[db].keys += delta.keys;
+    pending->dbs[db].expires += delta.expires;
+}
+
+USES_THREAD_LOCAL void
+counts_publish(struct store *store)
+{
+    struct counts_pending *pending = &counts_pending;
+
+    if (pending->store != store) return;
+    for (uint32_t db = pending->first_db; db <= pending->last_db; db++) {
+        counts_add_totals(store, db, pending->dbs[db]);
+        pending->dbs[db] = (struct db_totals){0};
+    }
+    pending->store = NULL;
+}
+
+USES_THREAD_LOCAL struct db_totals
+counts_totals(const struct store *store, uint32_t db)
+{
+    struct db_totals totals = {0};
+
+    if (counts_pending.store == store) totals = counts_pending.dbs[db];
+    totals.keys += atomic_load(&store->keys[db]);
+    totals.expires += atomic_load(&store->expires[db]);
+    return totals;
+}
+
 uint64_t
 store_count(const struct store *store, uint32_t db)
 {
-    int64_t count =
-        atomic_load_explicit(&store->keys[db], memory_order_relaxed);
+    int64_t count = counts_totals(store, db).keys;
 
     return count > 0 ? (uint64_t)count : 0;
 }
@@ -17,8 +65,7 @@ store_count(const struct store *store, uint32_t db)
 uint64_t
 store_count_expires(const struct store *store, uint32_t db)
 {
-    int64_t count =
-        atomic_load_explicit(&store->expires[db], memory_order_relaxed);
+    int64_t count = counts_totals(store, db).expires;
 
     return count > 0 ? (uint64_t)count : 0;
 }

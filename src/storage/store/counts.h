@@ -1,5 +1,9 @@
 /*
  * counts.h - store-wide totals of keys, tombstones and external values.
+ *
+ * DBSIZE and INFO read the totals of keys without a lock, and must not see a
+ * part of a transaction. So a thread keeps its changes of those totals to
+ * itself until it unlocks a slot. A transaction has made all of them by then.
  */
 #ifndef STORAGE_STORE_COUNTS_H
 #define STORAGE_STORE_COUNTS_H
@@ -44,17 +48,51 @@ counts_add_change(struct store *store, uint32_t slot)
     counts_add_changes(store, slot, 1);
 }
 
+struct db_totals {
+    int64_t keys, expires;
+};
+
+struct counts_pending {
+    struct store *store; /* NULL: nothing is pending */
+    uint32_t first_db, last_db;
+    struct db_totals dbs[STORE_DBS];
+};
+
+extern thread_local struct counts_pending counts_pending;
+
+/* Change a database's totals when this thread next unlocks a slot. If `slot` is
+ * not locked, change them now. */
+void counts_defer(struct store *store, uint32_t slot, uint32_t db,
+                  struct db_totals delta);
+/* Make this thread's changes of the store's totals visible, if it has any. */
+void counts_publish(struct store *store);
+/* Return the totals, with this thread's pending changes. */
+struct db_totals counts_totals(const struct store *store, uint32_t db);
+
 static inline void
-counts_add_key(struct store *store, const struct store_key *key, int32_t delta)
+counts_add_totals(struct store *store, uint32_t db, struct db_totals delta)
 {
-    counts_add(store, &store->keys[key->db], delta);
-    databases_count_key(store, key->slot, key->db, delta);
+    if (delta.keys != 0) counts_add(store, &store->keys[db], delta.keys);
+    if (delta.expires != 0)
+        counts_add(store, &store->expires[db], delta.expires);
 }
 
 static inline void
-counts_add_expiry(struct store *store, uint32_t db, int64_t delta)
+counts_change(struct store *store, uint32_t slot, uint32_t db,
+              struct db_totals delta)
 {
-    counts_add(store, &store->expires[db], delta);
+    if (store->is_single) {
+        counts_add_totals(store, db, delta);
+    } else {
+        counts_defer(store, slot, db, delta);
+    }
+}
+
+static inline void
+counts_add_key(struct store *store, const struct store_key *key, int32_t delta)
+{
+    counts_change(store, key->slot, key->db, (struct db_totals){.keys = delta});
+    databases_count_key(store, key->slot, key->db, delta);
 }
 
 /* The number of external values whose header is in ordinary memory. */

@@ -101,7 +101,7 @@ free_entry(struct store *store, uint32_t slot, struct detached *detached,
     uint32_t db = object_db(object);
 
     if (detached->counts[db] && place_has_expiry(place))
-        counts_add_expiry(store, db, -1);
+        counts_add(store, &store->expires[db], -1);
     detached->tables.used--;
     entry_release(store, slot, table, place, lookup_object_hash(store, object));
 }

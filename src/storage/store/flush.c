@@ -2,6 +2,7 @@
 
 #include "storage/store/collections/collection_merge.h"
 #include "storage/store/compression/training.h"
+#include "storage/store/counts.h"
 #include "storage/store/databases.h"
 #include "storage/store/detached.h"
 #include "storage/store/entry.h"
@@ -225,7 +226,14 @@ store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms)
 {
     for (uint32_t at = 0; at < store->slot_count; at++)
         flush_slot(store, at, db, wall_ms);
-    reset_counts(store, db);
+    /* A transaction may go on, so the totals do not fall to 0 yet. */
+    for (uint32_t i = 0; i < store->db_end; i++) {
+        struct db_totals had = counts_totals(store, i);
+
+        if (databases_include(db, i))
+            counts_change(store, 0, i,
+                          (struct db_totals){-had.keys, -had.expires});
+    }
 }
 
 void

@@ -1,7 +1,9 @@
 #include "storage/store/reclaim.h"
 
+#include "base/fiber.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/plain.h"
+#include "storage/store/counts.h"
 #include "storage/store/databases.h"
 #include "storage/store/detached.h"
 #include "storage/store/entry.h"
@@ -136,12 +138,14 @@ store_lock_all(struct store *store)
         store_lock(store, i);
 }
 
-void
+USES_THREAD_LOCAL void
 store_unlock(struct store *store, uint32_t slot)
 {
     if (UNLIKELY(plain_notes(store, slot) != NULL))
         compression_finish(store, slot);
-    if (!store->is_single) lock_drop(&store->slots[slot].lock);
+    if (store->is_single) return;
+    if (counts_pending.store != NULL) counts_publish(store);
+    lock_drop(&store->slots[slot].lock);
 }
 
 void

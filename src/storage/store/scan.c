@@ -4,10 +4,12 @@
  * A cursor is slot << 32 | the leading 32 bits of the hash. It means the same
  * after any table has been resized or split, and on every node of the ring.
  * Within a slot, entries are visited in hash order, a range of tags at a time.
+ * A page that can cover the whole database shows it at one moment (freeze.h).
  */
 #include "storage/store/state.h"
 
 #include "base/err.h"
+#include "storage/store/freeze.h"
 #include "storage/store/lookup.h"
 #include "storage/store/reclaim.h"
 #include "storage/store/slot.h"
@@ -23,6 +25,8 @@ struct scan {
     int64_t wall_ms;
     store_visit *visit;
     void *context;
+    bool all_locked, is_frozen;
+    struct slot_bitmap locked; /* by this scan */
 };
 
 static void
@@ -71,6 +75,35 @@ scan_slot(struct scan *scan, struct slot *slot, uint64_t from)
     return from;
 }
 
+/* The same, and take care of the slot's lock. No lock is taken after one that
+ * guarded a visited key is dropped, so a page has no part of a transaction. */
+static uint64_t
+scan_with_lock(struct scan *scan, struct store *store, uint32_t at,
+               uint64_t from)
+{
+    uint64_t *word = &scan->locked.words[at / 64], bit = UINT64_C(1) << at % 64;
+    bool has_keys;
+
+    if (scan->is_frozen) {
+        if (!(*word & bit)) return UINT64_C(1) << 32;
+        store_reclaim_slot(store, at);
+    } else if (!scan->all_locked) {
+        store_lock(store, at);
+    }
+    scan->slot = at;
+    has_keys = store_slot_keys(store, at, scan->db) > 0;
+    from =
+        has_keys ? scan_slot(scan, &store->slots[at], from) : UINT64_C(1) << 32;
+    if (scan->all_locked) return from;
+    if (has_keys && !scan->is_frozen && !store->is_single) {
+        *word |= bit;
+    } else {
+        *word &= ~bit;
+        store_unlock(store, at);
+    }
+    return from;
+}
+
 uint64_t
 store_scan(struct store *store, uint32_t db, struct store_span span,
            uint64_t count, bool all_locked, int64_t wall_ms, store_visit *visit,
@@ -83,7 +116,8 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
         .looks = max_u64(LOOKS_LEAST, min_u64(count, UINT64_MAX / 10) * 10),
         .wall_ms = wall_ms,
         .visit = visit,
-        .context = context};
+        .context = context,
+        .all_locked = all_locked};
     uint64_t at = span.cursor >> 32, from = span.cursor & UINT32_MAX;
     uint32_t end = span.end;
 
@@ -94,26 +128,24 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
         at = end;
         from = 0;
     }
+    scan.is_frozen = !all_locked && !store->is_single && at == 0 && from == 0 &&
+                     end == store->slot_count && span.skipped == NULL &&
+                     store_count(store, db) < scan.count;
+    if (scan.is_frozen) (void)freeze_begin(store, db, &scan.locked);
     while (at < end && !is_enough(&scan)) {
-        struct slot *slot = &store->slots[at];
-
         if (store_is_flushed(store, (uint32_t)at, db) ||
             (span.skipped != NULL && (span.skipped[at / 64] >> at % 64 & 1))) {
             from = 0;
             at++;
             continue;
         }
-        if (!all_locked) store_lock(store, (uint32_t)at);
-        scan.slot = (uint32_t)at;
-        from = store_slot_keys(store, (uint32_t)at, db) > 0
-                   ? scan_slot(&scan, slot, from)
-                   : UINT64_C(1) << 32;
-        if (!all_locked) store_unlock(store, (uint32_t)at);
+        from = scan_with_lock(&scan, store, (uint32_t)at, from);
         if (from >= UINT64_C(1) << 32) {
             from = 0;
             at++;
         }
     }
+    if (!all_locked && !store->is_single) freeze_end(store, &scan.locked);
     if (at >= store->slot_count) return 0;
     return at << 32 | from;
 }
@@ -170,6 +202,27 @@ roll(struct store *store)
         store->life.bits);
 }
 
+/* A key may have moved to a slot that the search had passed. */
+static bool
+random_at_one_moment(struct store *store, uint32_t db, uint64_t dice,
+                     int64_t wall_ms, struct buf *name)
+{
+    struct slot_bitmap locked;
+    bool found = false;
+
+    (void)freeze_begin(store, db, &locked);
+    for (uint32_t at = 0; at < store->slot_count && !found; at++) {
+        if (!(locked.words[at / 64] >> at % 64 & 1) ||
+            store_is_flushed(store, at, db))
+            continue;
+        store_reclaim_slot(store, at);
+        found = store_slot_keys(store, at, db) > 0 &&
+                random_in_slot(store, at, db, dice, wall_ms, name);
+    }
+    freeze_end(store, &locked);
+    return found;
+}
+
 bool
 store_random(struct store *store, uint32_t db, bool all_locked, int64_t wall_ms,
              struct buf *name)
@@ -190,5 +243,6 @@ store_random(struct store *store, uint32_t db, bool all_locked, int64_t wall_ms,
         if (!all_locked) store_unlock(store, at);
         if (found) return true;
     }
-    return false;
+    return !all_locked && !store->is_single &&
+           random_at_one_moment(store, db, dice, wall_ms, name);
 }

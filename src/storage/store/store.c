@@ -9,6 +9,7 @@
 #include "storage/store/collections/preload.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/training.h"
+#include "storage/store/counts.h"
 #include "storage/store/databases.h"
 #include "storage/store/detached.h"
 #include "storage/store/eviction/heat.h"
@@ -78,6 +79,7 @@ store_free(struct store *store)
     uint32_t i;
 
     if (store == NULL) return;
+    counts_publish(store);
     if (store->observer != NULL) store->observer->free(store->observer);
     store->observer = NULL;
     if (store->index_hook != NULL) store->index_hook->free(store);

@@ -292,21 +292,16 @@ visit_for_keys(void *context, const struct object *object)
 static void
 run_keys(struct cmd_call *call)
 {
-    enum { KEYS_STEP = 1000 };
     struct keys_visit visit = {
         .reply = call->reply,
         .pattern = call->args[1],
         .takes_all = is_everything(call->args[1]),
     };
     size_t place = reply_defer(call->reply);
-    uint64_t cursor = 0;
 
-    do {
-        cursor =
-            store_scan(call->store, call->client->db,
-                       (struct store_span){.cursor = cursor}, KEYS_STEP,
-                       call->all_locked, call->wall_ms, visit_for_keys, &visit);
-    } while (cursor != 0);
+    (void)store_scan(call->store, call->client->db, (struct store_span){0},
+                     UINT64_MAX, call->all_locked, call->wall_ms,
+                     visit_for_keys, &visit);
     reply_set_array(call->reply, place, visit.count);
 }
 

@@ -27,7 +27,6 @@ key_census_answer(const struct cmd_env *env, bool is_for_self,
         slots.led_count = store_slot_count(store);
     }
     leads_all = slots.led_count == store_slot_count(store) &&
-                !store_is_reclaiming(store) &&
                 !cmd_keys_are_moving(env->shared);
     wire_put_varint(answer, slots.led_count);
     wire_put_varint(answer, slots.owned_count);
@@ -37,7 +36,7 @@ key_census_answer(const struct cmd_env *env, bool is_for_self,
         if (copies == 0) continue;
         wire_put_varint(answer, db);
         wire_put_varint(answer,
-                        leads_all ? copies
+                        leads_all ? census_count_all(store, db, false)
                                   : census_count(store, db, &slots.led, false));
         wire_put_varint(answer, copies);
         wire_put_varint(answer, store_count_expires(store, db));

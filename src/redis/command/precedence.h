@@ -1,6 +1,6 @@
 /*
  * precedence.h - which earlier commands of its connection a command follows,
- * when their slots differ (utils/docs/internals/precedence.md).
+ * when their slots differ (see "Precedence" in coord/README).
  */
 #ifndef REDIS_COMMAND_PRECEDENCE_H
 #define REDIS_COMMAND_PRECEDENCE_H

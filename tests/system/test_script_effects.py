@@ -91,21 +91,37 @@ def test_a_refused_transaction_leaves_nothing_in_the_log(nodes, extra):
     assert client.get("{a}old") == "kept"
 
 
-def test_a_transaction_with_a_flush_is_whole_or_absent(start_node):
-    client = start_node(*LIMITS, "--maxmemory", "40mb").client()
+@pytest.mark.parametrize("how", ["SYNC", "ASYNC"])
+def test_a_refused_transaction_is_undone_to_its_last_flush(start_node, how):
+    node = start_node(*LIMITS, "--maxmemory", "40mb", "--appendonly", "yes")
+    client = node.client()
 
-    def grow(pipeline):
-        pipeline.set("source", "x" * 1000000)
-        for i in range(60):
-            pipeline.copy("source", i)
-        return pipeline
+    def refusal(*lines):
+        pipeline = client.pipeline()
+        for line in lines:
+            if line == "grow":
+                for _ in range(15):
+                    pipeline.setrange(len(pipeline), 1000000, "x")
+            else:
+                pipeline.execute_command(*line.split())
+        with pytest.raises(redis.ResponseError, match="maxmemory") as error:
+            pipeline.execute(raise_on_error=False)
+        return str(error.value)
 
-    client.set("old", "kept")
-    with pytest.raises(redis.ResponseError, match="maxmemory"):
-        grow(client.pipeline()).flushdb().execute(raise_on_error=False)
+    flush, too_much = f"FLUSHDB {how}", ["grow"] * 4
+    client.set("old", 1)
+    assert "flush" not in refusal(*too_much, flush)
+    assert "flush" not in refusal("DEL old", "FLUSHDB bad", *too_much)
     assert client.keys() == ["old"]
-    pipeline = grow(client.pipeline().flushdb()).dbsize().flushdb()
-    assert pipeline.execute() == [True] * 62 + [61, True]
+    assert "flush" in refusal("INCR old", flush, "SET new 1", *too_much)
+    assert client.keys() == []
+
+    # A flush of another database frees nothing, so the limit goes on.
+    assert "flush" in refusal(*["grow", "SELECT 1", flush, "SELECT 0"] * 4)
+    keys = sorted(client.keys())
+    assert len(keys) in (15, 30)
+    node.kill()
+    assert sorted(wait_for(node.start().client().keys)) == keys
 
 
 @pytest.mark.ci

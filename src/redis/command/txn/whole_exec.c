@@ -3,6 +3,10 @@
 #include "redis/command/data.h"
 #include "redis/command/txn/expansion.h"
 
+#define AFTER_FLUSH_TEXT                                                       \
+    "OOM the transaction exceeded 'maxmemory' after a flush; its commands up " \
+    "to that flush took effect, and the later ones did not"
+
 /* One multiplier takes no more than it would outside a transaction. */
 bool
 whole_exec_needs_undo(const struct cmd_call *call, uint32_t multipliers)
@@ -42,19 +46,34 @@ save_keys(struct saved_keys *saved, struct cmd_call *inner)
     return true;
 }
 
+/* The limit does not start again, because a flush may free nothing. */
+static void
+run_flush(struct whole_exec *exec, struct cmd_call *inner)
+{
+    const struct buf *out = &inner->reply->out;
+    size_t start = out->used;
+
+    cmd_run_locked(inner);
+    if (out->used > start && out->data[start] == '-') return;
+    exec->has_flushed = true;
+    saved_keys_clear(&exec->point.keys);
+    savepoint_begin(&exec->point, inner, true);
+}
+
 void
 whole_exec_run_saved(struct whole_exec *exec, struct cmd_call *inner)
 {
     struct effects *effects = &inner->env->effects;
 
     if (effects->has_refused) return;
-    if ((inner->spec->flags & CMD_WRITE) && cmd_is_over_all_keys(inner->spec)) {
-        saved_keys_deinit(&exec->point.keys);
-        whole_exec_begin(exec, inner, false);
-    } else if (inner->spec->flags & CMD_WRITE) {
+    if (!(inner->spec->flags & CMD_WRITE)) {
+        cmd_run_locked(inner);
+    } else if (cmd_is_over_all_keys(inner->spec)) {
+        run_flush(exec, inner);
+    } else {
         effects->has_refused = !save_keys(&exec->point.keys, inner);
+        if (!effects->has_refused) cmd_run_locked(inner);
     }
-    if (!effects->has_refused) cmd_run_locked(inner);
 }
 
 bool
@@ -68,7 +87,11 @@ whole_exec_end(struct whole_exec *exec, struct cmd_call *call)
         call->reply->out.used = exec->reply_start;
         call->reply->errors = exec->errors;
         call->reply->is_broken = false;
-        data_no_memory(call);
+        if (exec->has_flushed) {
+            reply_error(call->reply, AFTER_FLUSH_TEXT);
+        } else {
+            data_no_memory(call);
+        }
     }
     saved_keys_deinit(&exec->point.keys);
     return !has_refused;

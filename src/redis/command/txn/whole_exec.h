@@ -5,7 +5,7 @@
  * it may take the store past maxmemory. Stopping there needs an undo log, which
  * would slow every transaction. So only one that may reach those limits keeps
  * such a log. Any other is exempt from them, and runs to its end as in Redis.
- * So does the rest of a transaction after a flush, which cannot be undone.
+ * A flush cannot be undone, so the log starts again after one.
  */
 #ifndef REDIS_COMMAND_TXN_WHOLE_EXEC_H
 #define REDIS_COMMAND_TXN_WHOLE_EXEC_H
@@ -27,7 +27,7 @@ whole_exec_is_multiplier(const struct cmd_spec *spec)
 bool whole_exec_needs_undo(const struct cmd_call *call, uint32_t multipliers);
 
 struct whole_exec {
-    bool can_undo;
+    bool can_undo, has_flushed;
     size_t reply_start;
     uint32_t errors;
     struct savepoint point;
@@ -37,7 +37,7 @@ struct whole_exec {
 void whole_exec_begin(struct whole_exec *exec, const struct cmd_call *call,
                       bool can_undo);
 void whole_exec_run_saved(struct whole_exec *exec, struct cmd_call *inner);
-/* Return false if all was undone. The call's reply is then OOM. */
+/* Return false if the log was undone. The call's reply is then OOM. */
 bool whole_exec_end(struct whole_exec *exec, struct cmd_call *call);
 
 static inline void

@@ -60,13 +60,23 @@ census_count(struct store *store, uint32_t db, const struct slot_bitmap *slots,
     return sum;
 }
 
+static bool
+has_marks(const struct store *store, uint32_t db)
+{
+    if (!store_has_marked_slots(store)) return false;
+    for (uint32_t slot = 0; slot < store->slot_count; slot++) {
+        if (store_is_flushed(store, slot, db)) return true;
+    }
+    return false;
+}
+
 uint64_t
 census_count_all(struct store *store, uint32_t db, bool may_wait)
 {
     struct slot_bitmap slots;
     uint64_t keys;
 
-    if (store->ring == NULL || !store_has_marked_slots(store))
+    if (store->ring == NULL || !has_marks(store, db))
         return store_count(store, db);
     if (!may_wait) {
         memset(&slots, 0xff, sizeof(slots));

@@ -243,6 +243,8 @@ store_random(struct store *store, uint32_t db, bool all_locked, int64_t wall_ms,
         if (!all_locked) store_unlock(store, at);
         if (found) return true;
     }
+    /* A search of many expired keys must not stop the other threads. */
     return !all_locked && !store->is_single &&
+           store_count(store, db) <= LOOKS_LEAST &&
            random_at_one_moment(store, db, dice, wall_ms, name);
 }

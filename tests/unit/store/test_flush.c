@@ -1,6 +1,7 @@
 /* A flush costs the commands after it nothing for the keys that it removed. */
 #include "collections.h"
 #include "ring.h"
+#include "storage/store/census.h"
 #include "storage/store/reclaim.h"
 #include "storage/store/state.h"
 #include "storage/store/watch.h"
@@ -125,6 +126,30 @@ CASE(flush, another_database_keeps_its_keys_and_tombstones)
         store_unlock(store, 0);
         finish(store);
     }
+}
+
+static void
+forbid_waiting(const struct lock *awaited, bool may_give_up)
+{
+    (void)may_give_up;
+    ASSERT(awaited == NULL);
+}
+
+CASE(flush, a_count_of_another_database_takes_no_lock)
+{
+    struct store *store = ring_store(1, 1);
+
+    store_share(store, true);
+    cr_assert(put(store, 0, 1, 1) == ERR_OK && put(store, 1, 1, 1) == ERR_OK);
+    store_lock(store, 0);
+    store_raise_floor_lazily(store, 0, 0, store_mint(store, 0, WALL), WALL);
+    lock_scheduler = forbid_waiting;
+    cr_expect(eq(u64, census_count_all(store, 1, true), 1));
+    lock_scheduler = NULL;
+    store_unlock(store, 0);
+    cr_expect(store_has_marked_slots(store));
+    cr_expect(eq(u64, census_count_all(store, 0, true), 0));
+    finish(store);
 }
 
 CASE(flush, watch_sees_only_its_own_key_come_and_go)

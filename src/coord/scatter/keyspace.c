@@ -628,6 +628,16 @@ read_options(struct cmd_call *call, struct scan_options *options)
     return false;
 }
 
+/* Such a page locks its slots for as long as KEYS, so it takes no lease. */
+static bool
+is_long_page(struct cmd_call *call)
+{
+    enum { LEASED_COUNT_MOST = 10000 };
+    struct scan_options options;
+
+    return read_options(call, &options) && options.count > LEASED_COUNT_MOST;
+}
+
 /* Try three ways in turn. If this node has no more than COUNT keys, all nodes
  * are asked for all of theirs. Next is a window. Steps need only one owner. */
 static struct outcome
@@ -686,11 +696,13 @@ keyspace_scan(struct coord *coord, struct routing *routing,
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return scan_here(coord, routing, call);
-    if (is_first_attempt(routing))
-        return leased_keyspace_run(coord, call,
-                                   quorum_at(coord, call, call->spec, 0))
-                   ? execute_finish(coord, routing, call, start)
-                   : begin_scan(coord, routing, call, cursor);
+    if (is_first_attempt(routing)) {
+        if (!is_long_page(call) &&
+            leased_keyspace_run(coord, call,
+                                quorum_at(coord, call, call->spec, 0)))
+            return execute_finish(coord, routing, call, start);
+        return begin_scan(coord, routing, call, cursor);
+    }
     if (routing->op != NULL &&
         (routing->op->parts != NULL || (routing->asker.parent != NULL &&
                                         routing->asker.parent->cross != NULL)))

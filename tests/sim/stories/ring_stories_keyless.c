@@ -94,6 +94,18 @@ CASE(keyless, a_follower_shows_each_acknowledged_write_without_asking)
     }
 }
 
+CASE(keyless, a_long_page_of_scan_does_not_use_the_lease)
+{
+    uint64_t before;
+
+    begin();
+    earn_lease("SCAN 0 COUNT 10000");
+    before = ops_used();
+    cr_assert(ask("SCAN 0 COUNT 10001")[0] == '*');
+    cr_assert(ops_used() > before);
+    end();
+}
+
 CASE(keyless, info_under_a_lease_counts_each_acknowledged_write)
 {
     begin();

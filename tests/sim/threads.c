@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "bus/busy.h"
 #include "sim/inside.h"
+#include "storage/store/counts.h"
 #include "storage/store/state.h"
 
 #include <stdio.h>
@@ -58,32 +59,42 @@ struct locals {
     bool has_slept;
     struct sim_turn turn;
     struct thread *running;
+    struct counts_pending counts; /* large, so only set if it has a store */
 };
 
 static struct threads *hooked;
 
 /* ---- Switching ---- */
 
-static struct locals
-take_locals(struct threads *threads)
+static void
+take_locals(struct threads *threads, struct locals *locals)
 {
-    struct locals locals = {lock_order, lock_has_slept, threads->sim->turn,
-                            threads->running};
-
+    locals->order = lock_order;
+    locals->has_slept = lock_has_slept;
+    locals->turn = threads->sim->turn;
+    locals->running = threads->running;
+    locals->counts.store = NULL;
+    if (counts_pending.store != NULL) {
+        locals->counts = counts_pending;
+        counts_pending = (struct counts_pending){0};
+    }
     lock_order = (struct lock_order){0};
     lock_has_slept = threads->sim->turn.is_open = false;
     threads->running = NULL;
-    return locals;
 }
 
 static void
-restore_locals(struct threads *threads, struct locals locals)
+restore_locals(struct threads *threads, const struct locals *locals)
 {
-    lock_order = locals.order;
-    lock_has_slept = locals.has_slept;
-    threads->sim->turn = locals.turn;
+    lock_order = locals->order;
+    lock_has_slept = locals->has_slept;
+    threads->sim->turn = locals->turn;
     threads->sim->turn.at_ms = threads->sim->now_ms;
-    threads->running = locals.running;
+    threads->running = locals->running;
+    if (locals->counts.store != NULL) {
+        ASSERT(counts_pending.store == NULL);
+        counts_pending = locals->counts;
+    }
 }
 
 static void
@@ -146,9 +157,10 @@ wake_waiters(struct threads *threads, uint32_t node)
 static void
 suspend(struct threads *threads, struct thread *thread)
 {
-    struct locals locals = take_locals(threads);
     struct sim *sim = threads->sim;
+    struct locals locals;
 
+    take_locals(threads, &locals);
     if (thread->fiber == NULL) {
         thread->fiber = threads->loop;
         thread->turn =
@@ -158,7 +170,7 @@ suspend(struct threads *threads, struct thread *thread)
     thread->held = locals.order;
     wake_waiters(threads, thread->node);
     fiber_yield(thread->fiber);
-    restore_locals(threads, locals);
+    restore_locals(threads, &locals);
 }
 
 static void
@@ -180,12 +192,13 @@ end_turn(struct threads *threads, struct thread *thread)
 static void
 resume(struct threads *threads, struct thread *thread)
 {
-    struct locals locals = take_locals(threads);
+    struct locals locals;
 
+    take_locals(threads, &locals);
     thread->resumptions++;
     thread->awaited = NULL;
     if (fiber_resume(thread->fiber)) end_turn(threads, thread);
-    restore_locals(threads, locals);
+    restore_locals(threads, &locals);
 }
 
 /* Run the node's suspended workers as far as they get. Return true if none is

@@ -293,7 +293,8 @@ pending_handover(struct worker *worker)
     if (failover_host_has_clients(worker->node, worker->env->now_ms))
         return "clients that were sent MOVING";
     /* No write has waited for them, and an orderly stop reports no loss. */
-    if (lanes_have_events(worker->node->shared.hub)) return "keyspace events";
+    if (has_staying_peer(worker) && lanes_have_events(worker->node->shared.hub))
+        return "keyspace events";
     return NULL;
 }
 

@@ -299,6 +299,26 @@ CASE(stop, a_whole_ring_stops_quickly)
     sim_free(sim);
 }
 
+/* The write has no quorum, so its event stays in the lane. */
+CASE(stop, the_last_node_does_not_wait_for_keyspace_events)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+    uint32_t node = primary_of(sim, 0, 3, "k");
+
+    SAYS(sim, node, "CONFIG SET notify-keyspace-events KEA", "+OK\r\n");
+    (void)sim_call_on(sim, node, 1, "PSUBSCRIBE *");
+    for (uint32_t i = 1; i < 3; i++)
+        sim_slow(sim, (node + i) % 3, node, 50);
+    sim_say(sim, node, 2, "SET k v\r\n");
+    (void)sim_run_for(sim, 10);
+    for (uint32_t i = 1; i < 3; i++) {
+        sim_exit(sim, (node + i) % 3);
+        sim_reset_between(sim, (node + i) % 3, node);
+    }
+    stop(sim, node, QUICK_MS);
+    sim_free(sim);
+}
+
 CASE(stop, shutdown_timeout_and_now_bound_the_wait)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 1);

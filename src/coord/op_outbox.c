@@ -387,6 +387,20 @@ op_outbox_finish(struct coord *coord, struct op *op)
     if (op->asker.item == NULL && !is_delegated) op_outbox_publish(coord, op);
 }
 
+static struct hub_receipt
+send_messages(struct coord *coord, struct op *op)
+{
+    const struct cmd_shared *shared = coord->env->shared;
+    struct hub_sent sent = hub_send(shared->hub, buf_bytes(&op->outbox),
+                                    (struct hub_route){.types = MESSAGES});
+
+    op->outbox.used = 0;
+    if (sent.is_congested && op->asker.client != NULL)
+        shared->host->throttle(
+            &(struct cmd_call){.env = coord->env, .client = op->asker.client});
+    return sent.receipt;
+}
+
 bool
 op_outbox_has_arrived(struct coord *coord, struct op *op,
                       struct hub_receipt *receipt)
@@ -398,10 +412,7 @@ op_outbox_has_arrived(struct coord *coord, struct op *op,
         if (op->asker.item != NULL &&
             op->asker.item != op->asker.item->queue->open)
             return false;
-        *receipt = hub_send(hub, buf_bytes(&op->outbox),
-                            (struct hub_route){.types = MESSAGES})
-                       .receipt;
-        op->outbox.used = 0;
+        *receipt = send_messages(coord, op);
     }
     if ((op->place != NULL && !lanes_has_sent(op->place, worker, receipt)) ||
         !hub_has_arrived(hub, worker, receipt, HUB_WAIT_HEALTHY))

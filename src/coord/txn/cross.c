@@ -489,6 +489,7 @@ run_transaction(void *cross)
     run_attempts(cross);
     cross_lock_release(cross, false);
     cross_preload_end(cross);
+    cross_commit_hold_reply(cross);
 }
 
 /* ---- on the worker's stack ---- */

@@ -79,6 +79,19 @@ may_pass_later(struct bytes reply)
            branch_result_is(reply, BRANCH_LOCKED);
 }
 
+/* The other transaction may also follow this one at the sites that have
+ * written. So a part that is sent again must not replace what that writes. */
+static void
+prepare_resend(struct cross *cross, uint32_t site)
+{
+    cross_sites(cross)[site].is_committed = false;
+    for (uint32_t i = 0; i < cross->key_set.count; i++) {
+        struct cross_key *key = &cross_keys(cross)[i];
+
+        key->is_seen |= key->site == site && key->is_leased;
+    }
+}
+
 /* Send and free the requests. `sites` has their sites, or is NULL if one
  * request has all. Return true if a site must be sent its request again,
  * because others have written. */
@@ -103,7 +116,7 @@ commit_round(struct cross *cross, struct request *requests,
         struct bytes reply = buf_bytes(&parts->part[i].reply);
 
         if (sites != NULL && cross->is_in_doubt && may_pass_later(reply)) {
-            cross_sites(cross)[sites[i]].is_committed = false;
+            prepare_resend(cross, sites[i]);
             must_resend = true;
         } else if (request_check(cross, reply, &rest)) {
             request_read_answers(cross, &requests[i], &rest);
@@ -215,16 +228,29 @@ cross_commit(struct cross *cross)
 /* Return true once the connection's earlier messages have left. In a chain, the
  * commands ahead have run, so they need none of the leases. A loose one may. */
 static bool
-await_turn(struct cross *cross)
+await_turn(struct cross *cross, int64_t until_ms)
 {
     const struct queue_item *item = cross->op->asker.item;
 
     if (item == NULL) return false;
     if (!cross->op->set.publishes_in_log) return item == item->queue->first;
     while (item != item->queue->open && !item->queue->has_loose &&
-           cross_is_running(cross))
+           cross_is_running(cross) && coord_now(cross->coord) < until_ms)
         cross_sleep(cross, 1);
     return item == item->queue->open;
+}
+
+static void
+await_arrival(struct cross *cross, int64_t until_ms)
+{
+    const struct cmd_env *env = cross->coord->env;
+
+    cross->is_publishing = true;
+    while (cross_is_running(cross) && coord_now(cross->coord) < until_ms &&
+           !hub_has_arrived(env->shared->hub, env->worker, &cross->sent.receipt,
+                            HUB_WAIT_HEALTHY))
+        cross_sleep(cross, 1);
+    cross->is_publishing = false;
 }
 
 void
@@ -232,19 +258,25 @@ cross_commit_publish(struct cross *cross)
 {
     const struct cmd_env *env = cross->coord->env;
     const struct hub_route route = {.types = ITEM_BIT(ITEM_MESSAGE)};
-    struct hub *hub = env->shared->hub;
-    struct hub_sent sent;
+    int64_t until_ms = coord_now(cross->coord) + cross->coord->timeout_ms;
 
     if (LIKELY(cross->outbox.used == 0) || !cross->has_committed ||
         coord_is_alone(cross->coord) ||
-        !cmd_has_level(env->shared, FEATURE_LEVEL_13) || !await_turn(cross) ||
-        !cross_is_running(cross))
+        !cmd_has_level(env->shared, FEATURE_LEVEL_13) ||
+        !await_turn(cross, until_ms) || !cross_is_running(cross))
         return;
-    sent = hub_send(hub, buf_bytes(&cross->outbox), route);
+    cross->sent = hub_send(env->shared->hub, buf_bytes(&cross->outbox), route);
     item_filter(&cross->outbox, 0, ~route.types);
-    cross->is_publishing = true;
-    while (cross_is_running(cross) &&
-           !hub_has_arrived(hub, env->worker, &sent.receipt, HUB_WAIT_HEALTHY))
+    await_arrival(cross, until_ms);
+}
+
+void
+cross_commit_hold_reply(struct cross *cross)
+{
+    struct hub *hub = cross->coord->env->shared->hub;
+
+    await_arrival(cross, INT64_MAX);
+    while (cross->sent.is_congested && cross_is_running(cross) &&
+           (hub_is_congested(hub) || hub_is_syncing(hub)))
         cross_sleep(cross, 1);
-    cross->is_publishing = false;
 }

@@ -17,7 +17,11 @@
 void cross_commit(struct cross *cross);
 /* Send a committed transaction's messages, and let them arrive while its leases
  * keep later writes from its keys. Those that it leaves in cross->outbox follow
- * the reply. */
+ * the reply. It waits for at most the quorum timeout, so that a stalled disk
+ * here does not lock the keys for the whole ring. */
 void cross_commit_publish(struct cross *cross);
+/* After the leases and the lock have ended: wait until those messages have
+ * arrived, and for as long as PUBLISH would pause its client. */
+void cross_commit_hold_reply(struct cross *cross);
 
 #endif

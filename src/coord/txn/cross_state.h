@@ -11,6 +11,7 @@
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
 #include "redis/command/txn/nest.h"
+#include "redis/pubsub/hub.h"
 #include "storage/txn/branch_format.h"
 #include "storage/txn/key_set.h"
 #include "storage/txn/lock_id.h"
@@ -137,6 +138,7 @@ struct cross {
     struct parts *round; /* yielded, and not yet the op's */
     bool is_asleep, is_cancelled;
     bool is_publishing; /* it sleeps until its messages have arrived */
+    struct hub_sent sent;
     int64_t renew_ms;
     uint64_t slice_us, slice_ticks, slice_work;
 

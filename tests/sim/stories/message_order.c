@@ -3,6 +3,9 @@
  */
 #include "sim/stories/pubsub_client.h"
 
+#include "node/inside.h"
+#include "redis/pubsub/feed.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -174,5 +177,65 @@ CASE(order, handovers_keep_it_and_disconnect_nobody)
     cr_expect(primary_of(s.sim, s.home, NODES, "n") == s.primary);
     for (int i = 0; i < KEYS; i++)
         peer_close(senders[i]);
+    scene_end(&s);
+}
+
+/* The fourth message fills the feed. The pause ends when that falls silent. */
+CASE(order, a_full_feed_pauses_cross_node_transactions)
+{
+    for (int writes = 0; writes < 2; writes++) {
+        struct scene s = scene_new();
+        struct peer *sender = peer_open(s.sim, s.home, 0);
+        int64_t began_ms;
+
+        ASKS(sender, "PUBLISH c x", "1");
+        began_ms = sim_now_ms(s.sim);
+        sim_cut(s.sim, s.home, s.far, true);
+        for (int i = 0; i < 6; i++) {
+            peer_send(sender,
+                      "EVAL \"for i = 1, 2 do redis.call('%s', KEYS[i]) end "
+                      "redis.call('PUBLISH', 'c', ('x'):rep(2^20))\" 2 n %s",
+                      writes ? "INCR" : "GET", s.other);
+            HEARS(sender, "nil");
+        }
+        cr_expect(
+            gt(i64, sim_now_ms(s.sim) - began_ms, FEED_SILENCE_MS * 3 / 4),
+            "writes: %d", writes);
+        peer_close(sender);
+        scene_end(&s);
+    }
+}
+
+static void
+never_save(void *self)
+{
+    (void)self;
+}
+
+/* The first transaction waits for kula.debts, and the second for the first. */
+CASE(order, a_stalled_disk_holds_the_replies_but_not_the_keys)
+{
+    struct scene s = scene_new();
+    struct peer *sender = peer_open(s.sim, s.home, 0);
+    struct peer *rival = peer_open(s.sim, s.follower, 0);
+    struct node_effects *effects = &sim_node(s.sim, s.home)->effects;
+    void (*save_soon)(void *self) = effects->save_soon;
+
+    ASKS(sender, "PUBLISH c x", "1");
+    effects->save_soon = never_save;
+    sim_cut(s.sim, s.home, s.far, true);
+    count_in(&s, sender, ACROSS);
+    count_in(&s, sender, ACROSS);
+    for (int i = 0; i < 3; i++) {
+        (void)sim_run_for(s.sim, 500);
+        ASKS(rival, "SET n 0", "OK");
+    }
+    HEARS_NOTHING(sender);
+    effects->save_soon = save_soon;
+    save_soon(effects->self);
+    HEARS(sender, "nil");
+    HEARS(sender, "nil");
+    peer_close(rival);
+    peer_close(sender);
     scene_end(&s);
 }

@@ -1203,28 +1203,51 @@ CASE(ring_sloppy, a_full_cache_evicts_for_an_mset)
     sim_free(scene.sim);
 }
 
-/* The first lease ends with its link, and passes to a rival. */
+/* The first lease ends with its link, and passes to a rival. Return the reply.
+ */
+static const char *
+lose_lease_to(const struct scene *scene, const char *rival)
+{
+    struct sim *sim = scene->sim;
+    uint32_t first = scene->a[0], last = scene->b[2];
+
+    if (sim_ring_view(sim, first)->self > sim_ring_view(sim, last)->self) {
+        first = scene->b[2];
+        last = scene->a[0];
+    }
+    sim_slow(sim, last, scene->coordinator, 200);
+    sim_say(sim, scene->coordinator, 0, with_b(scene, "MSET {a} 1 {?} 1\r\n"));
+    (void)sim_run_for(sim, 30);
+    sim_say(sim, first, 0, with_b(scene, rival));
+    sim_reset_between(sim, scene->coordinator, first);
+    cr_assert(sim_hear(sim, first, 0, 1)[0] != '-');
+    return sim_hear(sim, scene->coordinator, 0, 1);
+}
+
 CASE(ring_sloppy, a_part_that_has_lost_its_lease_is_sent_again)
 {
     struct scene scene = forked_scene();
-    struct sim *sim = scene.sim;
-    uint32_t first = scene.a[0], last = scene.b[2];
 
-    if (sim_ring_view(sim, first)->self > sim_ring_view(sim, last)->self) {
-        first = scene.b[2];
-        last = scene.a[0];
-    }
-    sim_slow(sim, last, scene.coordinator, 200);
-    sim_say(sim, scene.coordinator, 0,
-            with_b(&scene, "MULTI\r\nSET {a} 1\r\nSET {?} 1\r\nEXEC\r\n"));
-    (void)sim_run_for(sim, 30);
-    sim_say(sim, first, 0,
-            with_b(&scene, "MULTI\r\nDEL {a}x {?}x\r\nEXEC\r\n"));
-    sim_reset_between(sim, scene.coordinator, first);
-    cr_assert(eq(str, (char *)(uintptr_t)sim_hear(sim, scene.coordinator, 0, 4),
-                 "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n"));
+    cr_assert(strcmp(lose_lease_to(&scene, "DEL {a}x {?}x\r\n"), "+OK\r\n") ==
+              0);
     expect_both(&scene, "MGET {a} {?}", "$1\r\n1");
-    sim_free(sim);
+    sim_free(scene.sim);
+}
+
+CASE(ring_sloppy, a_part_that_is_sent_again_does_not_replace_a_later_write)
+{
+    const char *rivals[] = {"MSET {a} 2 {?} 2\r\n", "DEL {a} {?}\r\n"};
+
+    for (size_t i = 0; i < ARRAY_LEN(rivals); i++) {
+        struct scene scene = forked_scene();
+
+        SAYS(scene.sim, scene.coordinator, with_b(&scene, "MSET {a} 0 {?} 0"),
+             "+OK\r\n");
+        cr_expect(strstr(lose_lease_to(&scene, rivals[i]), "-UNCERTAIN") !=
+                  NULL);
+        expect_both(&scene, "MGET {a} {?}", i == 0 ? "$1\r\n2" : "$-1");
+        sim_free(scene.sim);
+    }
 }
 
 /* The piece is old by then, but about to end. */

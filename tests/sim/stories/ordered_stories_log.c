@@ -10,6 +10,7 @@
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
+#include "storage/persist/set_recovery.h"
 #include "storage/store/overwrite.h"
 
 #include <errno.h>
@@ -760,6 +761,37 @@ CASE(ordered_log, a_forced_return_doubts_the_sets_that_have_run)
     follow_epoch(2, epoch, false);
     cr_assert(rset_info(present->views[0].local->log).may_have_lost);
     sim_free(sim);
+}
+
+/* Return true if a node that restarts doubts the next generation. */
+static bool
+doubts_next_generation(bool is_copy, bool has_lost_power, bool has_caught_up)
+{
+    struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
+    const struct generation *present;
+    bool is_doubted;
+
+    if (!has_caught_up) sim_partition(sim, 4, 3);
+    sim_crash(sim, 2, has_lost_power);
+    sim_start_slowly(sim, 2, 10);
+    if (is_copy) sim->nodes[2].log.sets->copied_below = UINT64_MAX;
+    (void)sim_run_for(sim, 8000);
+    present = &sim_sets(sim, 2)->present;
+    follow_epoch(2, present->table->epoch + 1, false);
+    is_doubted = rset_info(present->views[0].local->log).may_have_lost;
+    sim_free(sim);
+    return is_doubted;
+}
+
+/* It may have voted there after its files were copied. */
+CASE(ordered_log, a_restored_node_doubts_a_newer_generation_until_it_catches_up)
+{
+    for (int has_lost_power = 0; has_lost_power < 2; has_lost_power++) {
+        cr_assert(doubts_next_generation(true, has_lost_power, false),
+                  "power loss: %d", has_lost_power);
+        cr_assert(not(doubts_next_generation(true, has_lost_power, true)));
+        cr_assert(not(doubts_next_generation(false, has_lost_power, false)));
+    }
 }
 
 /* The node restarts with a layout that has abandoned its log's generation. */

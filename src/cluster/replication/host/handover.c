@@ -182,7 +182,8 @@ resume_stopped(struct sets *sets)
 }
 
 /* Until a restored node has caught up, a generation that is news to it may be
- * one that it has run. */
+ * one that it has run. A copy that is also truncated or damaged is not marked
+ * as restored, so its generation has to tell. */
 static bool
 may_have_forgotten(const struct generation *generation)
 {
@@ -190,8 +191,9 @@ may_have_forgotten(const struct generation *generation)
         const struct local_set *local =
             generation->views[generation->own[i]].local;
 
-        if (local != NULL ? rset_info(local->log).is_restored
-                          : generation->follows_restore)
+        if (local != NULL && rset_info(local->log).is_restored) return true;
+        if (generation->follows_restore &&
+            (local == NULL || rset_info(local->log).may_have_lost))
             return true;
     }
     return false;

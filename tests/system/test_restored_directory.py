@@ -2,6 +2,7 @@
 directories can still be moved."""
 
 import filecmp
+import os
 import shutil
 
 import pytest
@@ -110,6 +111,41 @@ def test_a_copy_of_a_running_node(start_ring, put_back, appendfsync):
     copy = copy_of(ring[0])
     ring[0].resume()
     lose_later_writes(ring, lambda: put_back(copy, ring[0]))
+
+
+@pytest.mark.full
+def test_an_older_copy_without_its_log(start_ring):
+    """The manual's advice for a copy that a node cannot notice."""
+    ring = start_ring(3)
+    fill(ring[0], "old")
+    ring[0].stop()
+    copy = copy_of(ring[0])
+    shutil.rmtree(copy / "appendonlydir")
+    (copy / "kula.stopped").unlink()
+    ring.start()
+    lose_later_writes(ring, lambda: replace(copy, ring[0]))
+
+
+@pytest.mark.ci
+def test_own_files_are_not_suspected(start_ring, tmp_path):
+    ring = start_ring(3)
+    node = ring[0]
+    fill(node, "kept")
+    node.call("SAVE")
+    node.kill()
+    ring.start()
+    assert node.ctl("backup", tmp_path / "backup").returncode == 0
+    node.kill()
+    ring.start()
+    node.stop()
+
+    # As if the last run's kernel had reported no birth time.
+    origin = node.dir / "appendonlydir" / "kula.origin"
+    status, saved = origin.stat(), origin.read_bytes()
+    origin.write_bytes(saved[:8] + bytes(8) + saved[16:])
+    os.utime(origin, ns=(status.st_atime_ns, status.st_mtime_ns))
+    ring.start()
+    assert SUSPECTED not in node.log()
 
 
 @pytest.mark.ci

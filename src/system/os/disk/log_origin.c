@@ -33,9 +33,20 @@ identify(int fd, char out[IDENTITY_BYTES])
     return true;
 }
 
+/* A birth time of 0 is unknown: not every kernel or driver reports one. */
+static bool
+is_same_file(const char a[IDENTITY_BYTES], const char b[IDENTITY_BYTES])
+{
+    uint64_t a_birth = bytes_little(a + 8, 8), b_birth = bytes_little(b + 8, 8);
+
+    return memcmp(a, b, 8) == 0 && memcmp(a + 16, b + 16, 8) == 0 &&
+           (a_birth == b_birth || a_birth == 0 || b_birth == 0);
+}
+
 /* A copy from the same run can be put back without a new file of origin: rsync
  * skips that, and cp overwrites it. But a write sets both of a segment's times,
- * and a tool that then renames it or restores its time sets only one. */
+ * and a tool that then renames it or restores its time sets only one. So do
+ * chown, chmod and link, which Kula must never apply to an open segment. */
 static bool
 was_replaced(const struct log_disk *disk, uint64_t id)
 {
@@ -57,7 +68,7 @@ log_origin_check(const struct log_disk *disk, uint64_t open_id)
 
     if (fd < 0) return errno == ENOENT ? 0 : UINT64_MAX;
     is_own = read(fd, saved, sizeof(saved)) == FILE_BYTES &&
-             identify(fd, found) && memcmp(saved, found, sizeof(found)) == 0;
+             identify(fd, found) && is_same_file(saved, found);
     (void)close(fd);
     if (!is_own || (open_id != 0 && was_replaced(disk, open_id)))
         return UINT64_MAX;

@@ -106,13 +106,15 @@ def test_a_guest_joins_with_the_secret_and_stays_a_member(make_node):
 
 
 @ci
-def test_a_guests_proxy_gets_no_link_despite_a_secret(make_node):
-    owner = make_node(*SECRET).start()
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_guests_proxy_gets_no_link_despite_a_secret(make_node, host):
+    options = *SECRET, "--announce-address", host
+    owner = make_node(*options).start()
     with socket.create_server(("127.0.0.1", 0)) as listener, subprocess.Popen(
             [sys.executable, "-c", PROXY, str(owner.bus_port)], cwd="/",
             stdin=listener, user=GUEST) as proxy:
         try:
-            other = make_node(*SECRET, "--ring-seeds",
+            other = make_node(*options, "--ring-seeds",
                               f"127.0.0.1:{listener.getsockname()[1]}")
             other.start(wait=False)
             wait_for(lambda: "a proxy under another account" in other.log())

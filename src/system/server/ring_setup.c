@@ -480,13 +480,17 @@ check_secret(const struct ring_setup *setup, const struct bus *bus)
     return ERR_STATE;
 }
 
+/* Other names are not resolved: /etc/hosts often maps the machine's own name to
+ * loopback, while other machines reach it there through a proxy. */
 static bool
 is_loopback(const struct member_facts *facts, const struct bus *bus)
 {
     union socket_end end;
 
     return listeners_public_bus(bus->loops) == NULL &&
-           socket_parse(facts->host, &end) && socket_is_loopback(&end);
+           (socket_parse(facts->host, &end)
+                ? socket_is_loopback(&end)
+                : bytes_is_nocase(bytes_str(facts->host), "localhost"));
 }
 
 void

@@ -226,22 +226,23 @@ def test_save_rules_can_be_removed_at_once(start_ring):
 
 @pytest.mark.full
 def test_a_node_that_was_down_gets_maxmemory_only_if_it_is_alike(make_ring):
-    ring = make_ring(4, "--maxmemory", "100mb")
-    ring[3].options += ["--maxmemory", "50mb"]
+    """A drop as steep as the last node's is held back at its start."""
+    ring = make_ring(5, "--maxmemory", "400mb")
     for node in ring:
         node.start(wait=False)
     ring.wait_healthy()
-    ring[3].kill()
-    with pytest.raises(redis.ResponseError, match="nothing has changed"):
-        ring[0].call("CONFIG", "SET", "maxmemory", "200mb")
-    ring[3].start()
+    wait_for((ring[4].dir / "kula.limit").exists)
+    for node in ring[3:]:
+        node.kill()
+    ring[4].options += ["--maxmemory", "80mb"]
+    for node, size in (ring[0], "500mb"), (ring[1], "600mb"):
+        node.call("CONFIG", "SET", "maxmemory", size, "timeout", 900)
+    for node in ring[3:]:
+        node.start(wait=False)
     ring.wait_healthy()
-    ring[3].here("CONFIG", "SET", "maxmemory", "100mb")
-    ring[2].kill()
-    for node in ring[0], ring[1]:
-        node.call("CONFIG", "SET", "maxmemory", "200mb")
-    ring[2].start()
-    wait_for(lambda: values(ring, "maxmemory") == [str(200 << 20)] * 4)
+    wait_for(lambda: values(ring, "timeout") == ["900"] * 5)
+    wait_for(lambda: values(ring, "maxmemory")
+             == [str(size << 20) for size in (600, 600, 600, 600, 80)])
 
 
 @pytest.mark.full

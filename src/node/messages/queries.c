@@ -16,6 +16,8 @@
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
 enum { OPEN_MAX = 4096, OPEN_BYTES_MAX = 64 << 20 };
+/* It doubles, so that a busy node does not pile up copies of a question. */
+enum { FIRST_REPEAT_MS = 500 };
 
 struct peer {
     uint16_t node;
@@ -26,6 +28,7 @@ struct query {
     struct dlist link;
     uint64_t id, sum;
     int64_t deadline_ms;
+    int64_t repeat_ms, repeat_interval_ms; /* if gathering.is_repeated */
     struct peer_query request; /* its bytes are in `letter` and `context` */
     struct buf letter, context;
     struct peer *peers; /* that have not answered */
@@ -424,6 +427,16 @@ queries_forget(struct worker *worker, const struct session *session)
     }
 }
 
+static void
+repeat_if_due(struct query *query, int64_t now_ms)
+{
+    if (!query->gathering.is_repeated || now_ms < query->repeat_ms) return;
+    query->repeat_interval_ms *= 2;
+    query->repeat_ms = now_ms + query->repeat_interval_ms;
+    for (uint32_t i = 0; i < query->peer_count; i++)
+        query->peers[i].is_sent = false;
+}
+
 /* Send what is unsent, and end queries that nobody will answer any more. */
 static void
 queries_advance(struct worker *worker)
@@ -444,6 +457,7 @@ queries_advance(struct worker *worker)
         if (kept == 0 || worker_env(worker)->now_ms >= query->deadline_ms) {
             close_query(worker, query);
         } else {
+            repeat_if_due(query, worker_env(worker)->now_ms);
             send_unsent(worker, query);
         }
     }
@@ -532,6 +546,8 @@ queries_gather(struct worker *worker, enum peer_topic topic,
     if (keep_open(worker, query)) {
         state_of(worker)->has_unsent |= query->peer_count == 0; /* to end it */
         query->deadline_ms = worker_env(worker)->now_ms + timeout_ms;
+        query->repeat_interval_ms = FIRST_REPEAT_MS;
+        query->repeat_ms = worker_env(worker)->now_ms + FIRST_REPEAT_MS;
     } else {
         free_query(query);
         gathering->end(gathering->self);

@@ -39,6 +39,9 @@ struct gathering {
      */
     void (*miss)(void *self, uint16_t node);
     bool is_delayed; /* the question need not leave before the next tick */
+    /* A node drops its answer if it has no usable link. Set this if the
+     * question is safe to repeat. */
+    bool is_repeated;
 };
 
 /* Query the other nodes for no client. `end` is called exactly once, possibly

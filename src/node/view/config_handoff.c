@@ -6,13 +6,19 @@
 #include "node/view/config_order.h"
 #include "node/view/part.h"
 
-enum { ANSWER_MS = 1000 };
+enum {
+    ANSWER_MS = 1000,
+    /* Per worker, node and directive. The first hints matter most: the node
+     * has one of their values, and each brings it the latest. */
+    HINTS_MAX = 16,
+};
 
-/* A worker has at most one for each node and directive. */
 struct hint {
     struct hint *next;
     uint16_t node;
     enum setting id;
+    struct buf replaced;
+    struct stamp version;
     bool is_asking; /* an open query refers to it */
     bool is_newer;  /* than the value in that query */
     bool is_done;
@@ -25,32 +31,46 @@ hints_of(const struct worker *worker)
 }
 
 static void
-add(struct worker *worker, uint16_t node, enum setting id)
+hint_free(struct hint *hint)
+{
+    buf_deinit(&hint->replaced);
+    mem_free(hint);
+}
+
+static void
+add(struct worker *worker, uint16_t node, enum setting id,
+    struct bytes replaced, struct stamp version)
 {
     struct hint **at = hints_of(worker);
+    uint32_t count = 0;
 
-    while (*at != NULL && ((*at)->node != node || (*at)->id != id))
-        at = &(*at)->next;
-    if (*at == NULL) *at = mem_must_zero(sizeof(**at));
-    (*at)->node = node;
-    (*at)->id = id;
+    for (; *at != NULL; at = &(*at)->next) {
+        if ((*at)->node != node || (*at)->id != id) continue;
+        if (bytes_equal(buf_bytes(&(*at)->replaced), replaced)) break;
+        count++;
+    }
+    if (*at == NULL) {
+        if (count >= HINTS_MAX) return;
+        *at = mem_must_zero(sizeof(**at));
+        (*at)->node = node;
+        (*at)->id = id;
+        wire_put_raw(&(*at)->replaced, replaced);
+    }
+    (*at)->version.bits = max_u64((*at)->version.bits, version.bits);
     (*at)->is_newer = true;
     (*at)->is_done = false;
 }
 
 void
-config_handoff_add(struct worker *worker, uint16_t node, struct bytes question)
+config_handoff_add(struct worker *worker, uint16_t node, struct bytes replaced,
+                   struct stamp version)
 {
-    struct wire_reader reader = wire_reader(question);
+    struct wire_reader reader = wire_reader(replaced);
 
-    (void)wire_take(&reader, PART_HEAD_BYTES);
-    for (;;) {
-        struct bytes name = wire_bytes(&reader);
-        int id = settings_find(name);
+    while (reader.at < reader.end) {
+        enum setting id = (enum setting)wire_u16(&reader);
 
-        (void)wire_bytes(&reader);
-        if (reader.is_bad) return; /* that was the version */
-        if (id >= 0) add(worker, node, (enum setting)id);
+        add(worker, node, id, wire_bytes(&reader), version);
     }
 }
 
@@ -88,9 +108,11 @@ ask(struct worker *worker, struct hint *hint)
         .take = take, .end = end, .self = hint, .awaits = awaits};
     struct buf question = {0};
 
-    part_begin(&question, PART_CONFIG, 2, 0);
+    part_begin(&question, PART_HINT, 2, 0);
     hint->is_newer = false;
-    hint->is_asking = config_order_repeat(worker, hint->id, &question);
+    hint->is_asking =
+        config_order_repeat(worker, hint->id, hint->version, &question);
+    wire_put_bytes(&question, buf_bytes(&hint->replaced));
     hint->is_done = !hint->is_asking;
     if (hint->is_asking)
         queries_gather(worker, TOPIC_COMMAND, buf_bytes(&question), ANSWER_MS,
@@ -118,7 +140,7 @@ tick(struct worker *worker)
         if (!hint->is_asking &&
             (hint->is_done || !is_member(worker, hint->node))) {
             *at = hint->next;
-            mem_free(hint);
+            hint_free(hint);
             continue;
         }
         if (!hint->is_asking && queries_have_room(worker) &&
@@ -138,7 +160,7 @@ release(struct node *node)
         while (hint != NULL) {
             struct hint *next = hint->next;
 
-            mem_free(hint);
+            hint_free(hint);
             hint = next;
         }
     }

@@ -4,9 +4,7 @@
  */
 #include "node/view/config_plan.h"
 
-#include "cluster/topology/gauges.h"
 #include "node/services/service/api.h"
-#include "node/view/config_order.h"
 #include "node/view/part.h"
 
 /* Addresses, paths, zones and certificates. */
@@ -55,28 +53,6 @@ ask_change(struct buf *question, const struct cmd_call *call, uint32_t at)
     }
     wire_put_bytes(question, call->args[at]);
     wire_put_bytes(question, call->args[at + 1]);
-}
-
-bool
-config_plan_shares_maxmemory(struct worker *worker, uint16_t node)
-{
-    struct ring *ring = worker_ring(worker);
-    const uint64_t own[MEMBER_GAUGES] = {
-        [GAUGE_FLAGS] = gauges_pack_limits(
-            (uint64_t)ring_setting(ring, SETTING_MAXMEMORY), 0)};
-    struct member_view view;
-    struct buf unused = {0};
-    /* Then the values were equal, and the node may still be owed that one. */
-    bool was_relayed = config_order_repeat(worker, SETTING_MAXMEMORY, &unused);
-    bool is_equal;
-
-    buf_deinit(&unused);
-    lock_take(ring_lock(ring));
-    is_equal = members_by_number(ring_members(ring), node, &view) &&
-               gauges_unpack_limits(view.extras->gauges).memory ==
-                   gauges_unpack_limits(own).memory;
-    lock_drop(ring_lock(ring));
-    return is_equal || was_relayed;
 }
 
 void

@@ -6,8 +6,6 @@
 
 #include "redis/command/command.h"
 
-struct worker;
-
 /* The questions of a relay's rounds (part.h). An empty one is skipped. */
 struct relay_plan {
     struct buf check;   /* all nodes must agree, or nothing changes */
@@ -18,8 +16,6 @@ struct relay_plan {
 /* Fill a zeroed plan. Return false after replying with an error. The handler
  * reports the errors that a single node would. */
 bool config_plan_make(struct cmd_call *call, struct relay_plan *plan);
-/* Return true if a node that is down last had this node's maxmemory. */
-bool config_plan_shares_maxmemory(struct worker *worker, uint16_t node);
 /* Reply that a directive must be set node by node. */
 void config_plan_refuse(struct reply *reply, enum setting id, const char *why);
 

@@ -80,6 +80,8 @@ run_step(struct cmd_call *call, uint8_t step, uint16_t asker)
         run_command(call);
     } else if (step == PART_CONFIG) {
         if (!config_order_apply(call)) reply_error(call->reply, MALFORMED);
+    } else if (step == PART_HINT) {
+        if (!config_order_apply_hint(call)) reply_error(call->reply, MALFORMED);
     } else if (step == PART_SETTINGS) {
         list_settings(call);
     } else if (step == PART_WRITERS) {

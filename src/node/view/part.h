@@ -20,6 +20,7 @@ enum part_step {
     PART_WRITERS = 2,  /* count the paused clients with a write under way */
     PART_MONITOR = 3,  /* send MONITOR's lines to the asking node for a while */
     PART_CONFIG = 4,   /* CONFIG SET, then its version as a u64 */
+    PART_HINT = 5,     /* that for one directive, then the value it replaces */
 };
 
 enum { PART_HEAD_BYTES = 10 };

@@ -54,7 +54,10 @@ struct relay {
     uint16_t failed;     /* a node that has failed, */
     struct buf error;    /* and its error; empty: it has not answered */
     uint32_t failures;
-    struct clients_job clients; /* of CMD_VIEW_CLIENTS */
+    struct buf replaced;  /* by CONFIG SET here (config_order_prepare) */
+    struct stamp version; /* of that change */
+    uint8_t checked[RING_NUMBERS / 8]; /* a bit per answer to CHECK */
+    struct clients_job clients;        /* of CMD_VIEW_CLIENTS */
     struct reply reply;
 };
 
@@ -81,6 +84,7 @@ relay_free(struct relay *relay)
     buf_deinit(&relay->expected);
     buf_deinit(&relay->parts);
     buf_deinit(&relay->error);
+    buf_deinit(&relay->replaced);
     clients_job_deinit(&relay->clients);
     reply_deinit(&relay->reply);
     mem_free(relay);
@@ -106,7 +110,8 @@ static void
 hand_off(struct relay *relay, uint16_t node)
 {
     if (relay->spec->view == CMD_VIEW_SETTINGS && relay->round == ROUND_RUN)
-        config_handoff_add(relay->worker, node, buf_bytes(&relay->plan.run));
+        config_handoff_add(relay->worker, node, buf_bytes(&relay->replaced),
+                           relay->version);
 }
 
 static bool
@@ -123,6 +128,12 @@ awaits(void *self, uint16_t node)
                (relay->spec->view == CMD_VIEW_PAUSE &&
                 relay->round == ROUND_CONFIRM);
     if (!clients_may_be_at(&relay->clients.query, node)) return false;
+    /* A node that missed CHECK may be smaller. A hint compares the values. */
+    if (relay->round == ROUND_RUN && relay->plan.check.used > 0 &&
+        !(relay->checked[node / 8] & 1U << node % 8)) {
+        hand_off(relay, node);
+        return false;
+    }
     if (health & PEER_REACHABLE) return true;
     /* A ring-wide value reaches the node later. Applications set one as they
      * start, which must work during an outage. */
@@ -132,10 +143,6 @@ awaits(void *self, uint16_t node)
         return true;
     relay->absent = node;
     hand_off(relay, node);
-    /* A smaller or larger machine must not get this maxmemory later. */
-    if (relay->round == ROUND_CHECK &&
-        !config_plan_shares_maxmemory(relay->worker, node))
-        note_failure(relay, node, BYTES_LIT(""));
     return false;
 }
 
@@ -155,6 +162,8 @@ take(void *self, uint16_t node, struct bytes answer)
 {
     struct relay *relay = self;
 
+    if (relay->round == ROUND_CHECK)
+        relay->checked[node / 8] |= (uint8_t)(1U << node % 8);
     if (resp_count(answer) != 1) {
         miss(relay, node);
     } else if (is_error(answer)) {
@@ -320,7 +329,9 @@ begin_round(struct relay *relay, enum round round, const struct buf *question)
                                         .self = relay,
                                         .awaits = awaits,
                                         .miss = miss,
-                                        .is_delayed = relay->differing != 0};
+                                        .is_delayed = relay->differing != 0,
+                                        .is_repeated = !relay->is_change ||
+                                                       round != ROUND_RUN};
     int64_t timeout_ms = round_timeout_ms(relay);
 
     if (relay->differing == 0)
@@ -350,6 +361,13 @@ renew_late_pause(struct relay *relay)
     relay->round = ROUND_CHECK;
 }
 
+static void
+note_replaced(struct relay *relay)
+{
+    if (relay->spec->view == CMD_VIEW_SETTINGS && relay->plan.run.used > 0)
+        config_order_prepare(relay->worker, &relay->plan.run, &relay->replaced);
+}
+
 /* Begin the round after relay->round. Return false if there is none. */
 static bool
 advance(struct relay *relay)
@@ -358,11 +376,13 @@ advance(struct relay *relay)
     renew_late_pause(relay);
     if (relay->round == ROUND_CHECK) {
         if (relay->differing != 0) return false;
+        note_replaced(relay);
         if (relay->own.used > 0) answer_here(relay, &relay->own, &relay->parts);
         if (is_error(buf_bytes(&relay->parts))) return false;
         if (relay->plan.run.used > 0) {
             if (relay->spec->view == CMD_VIEW_SETTINGS)
-                config_order_stamp(relay->worker, &relay->plan.run);
+                relay->version =
+                    config_order_stamp(relay->worker, &relay->plan.run);
             begin_round(relay, ROUND_RUN, &relay->plan.run);
             return true;
         }
@@ -462,13 +482,15 @@ start(struct relay *relay, struct cmd_call *call)
     size_t at = call->reply->out.used;
 
     if (call->is_in_exec || plan->run.used + plan->confirm.used == 0) {
+        note_replaced(relay);
         call->spec->run_here(call);
         if (!relay->is_change || plan->run.used == 0 ||
             is_error(buf_rest(&call->reply->out, at)))
             return false;
         if (relay->spec->view == CMD_VIEW_SETTINGS) {
             relay->client_id = 0; /* nobody waits */
-            config_order_stamp(relay->worker, &relay->plan.run);
+            relay->version =
+                config_order_stamp(relay->worker, &relay->plan.run);
             begin_round(relay, ROUND_RUN, &plan->run);
             return true;
         }

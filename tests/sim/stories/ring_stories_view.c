@@ -117,6 +117,130 @@ CASE(view, a_node_gets_the_changes_that_it_has_missed)
     }
 }
 
+static void
+set_here(uint32_t node, const char *line)
+{
+    SAYS(sim, node, "KULA.VIEW NODE", OK);
+    SAYS(sim, node, line, OK);
+    SAYS(sim, node, "KULA.VIEW RING", OK);
+}
+
+static void
+cut_off_last_node(void)
+{
+    sim_partition(sim, 3, 1U << 2);
+    (void)sim_run_for(sim, SETTLE_MS);
+}
+
+static void
+heal(void)
+{
+    sim_heal(sim);
+    (void)sim_run_for(sim, SETTLE_MS);
+}
+
+CASE(view, an_edit_on_an_absent_node_outlasts_the_changes_that_it_missed)
+{
+    for (uint32_t restarts = 0; restarts < 2; restarts++) {
+        begin(2);
+        cut_off_last_node();
+        SAYS(sim, 0, "CONFIG SET timeout 700 maxmemory 2gb acllog-max-len 7",
+             OK);
+        set_here(2, "CONFIG SET timeout 600 maxmemory 1gb");
+        if (restarts) {
+            sim_crash(sim, 2, false); /* its settings stay, as a file's do */
+            sim_start(sim, 2);
+        }
+        heal();
+        cr_assert(nodes_with(SETTING_ACLLOG_MAX_LEN, 7) == NODES);
+        cr_assert(nodes_with(SETTING_TIMEOUT, 600) == 1);
+        cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == 1);
+        sim_free(sim);
+    }
+}
+
+CASE(view, an_absent_node_does_not_get_the_maxmemory_of_larger_ones)
+{
+    for (uint32_t entry = 0; entry < 2; entry++) {
+        begin(1);
+        SAYS(sim, 0, "CONFIG SET maxmemory 256mb", OK);
+        cut_off_last_node();
+        SAYS(sim, 0, "CONFIG SET maxmemory 300mb", OK);
+        set_here(0, "CONFIG SET maxmemory 900mb");
+        set_here(1, "CONFIG SET maxmemory 900mb");
+        SAYS(sim, entry, "CONFIG SET maxmemory 1gb", OK);
+        heal();
+        cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == 2);
+        sim_free(sim);
+    }
+}
+
+CASE(view, a_node_that_returns_during_the_check_keeps_its_maxmemory)
+{
+    begin(1);
+    SAYS(sim, 0, "CONFIG SET maxmemory 900mb", OK);
+    set_here(2, "CONFIG SET maxmemory 256mb");
+    cut_off_last_node();
+    sim_busy(sim, 1, sim_now_ms(sim) + 4000);
+    sim_say(sim, 0, 0, "CONFIG SET maxmemory 1gb\r\n");
+    (void)sim_run_for(sim, 100);
+    heal();
+    cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == 2);
+    sim_free(sim);
+}
+
+CASE(view, a_node_that_got_one_change_silently_gets_the_later_ones)
+{
+    char line[64];
+
+    begin(1);
+    sim_slow(sim, 0, 2, 50);
+    sim_say(sim, 0, 0, "CONFIG SET timeout 700\r\n");
+    while (nodes_with(SETTING_TIMEOUT, 700) < NODES)
+        (void)sim_run_for(sim, 1);
+    cut_off_last_node();
+    (void)sim_hear(sim, 0, 0, 1);
+    for (uint32_t value = 701; value <= 740; value++) {
+        (void)snprintf(line, sizeof(line),
+                       "CONFIG SET timeout %u acllog-max-len %u", value, value);
+        SAYS(sim, 0, line, OK);
+    }
+    heal();
+    cr_assert(nodes_with(SETTING_TIMEOUT, 740) == NODES);
+    cr_assert(nodes_with(SETTING_ACLLOG_MAX_LEN, 740) == NODES);
+    sim_free(sim);
+}
+
+CASE(view, a_node_gets_each_class_of_output_limit_that_it_has_missed)
+{
+    begin(1);
+    cut_off_last_node();
+    SAYS(sim, 0, "CONFIG SET client-output-buffer-limit 'normal 70000000 0 0'",
+         OK);
+    SAYS(sim, 0, "CONFIG SET client-output-buffer-limit 'pubsub 9000000 0 0'",
+         OK);
+    heal();
+    HAS(2, "CONFIG GET client-output-buffer-limit", "normal 70000000 0 0");
+    HAS(2, "CONFIG GET client-output-buffer-limit", "pubsub 9000000 0 0");
+    sim_free(sim);
+}
+
+CASE(view, a_read_is_answered_after_its_node_was_frozen)
+{
+    begin(2);
+    for (int64_t frozen_ms = 400; frozen_ms <= 2000; frozen_ms += 200) {
+        const char *reply;
+
+        sim_pause(sim, 0, sim_now_ms(sim) + frozen_ms);
+        sim_say(sim, 0, 0, "CLIENT LIST\r\n");
+        (void)sim_run_for(sim, frozen_ms);
+        reply = sim_hear(sim, 0, 0, 1);
+        cr_assert(reply[0] == '$', "%" PRId64 " ms: %s", frozen_ms, reply);
+        (void)sim_run_for(sim, SETTLE_MS);
+    }
+    sim_free(sim);
+}
+
 CASE(view, a_read_waits_for_a_busy_node)
 {
     begin(1);

@@ -123,7 +123,8 @@ class Kula(System):
     def __init__(self, stack: contextlib.ExitStack, options: list[str]) -> None:
         super().__init__(stack)
         self.ctl = bench.find_binary("KULA_CTL", "src/kula-ctl")
-        self.options = options
+        # By default, a new node has no log to watch until it has joined.
+        self.options = ["--appendonly", "yes", *options]
         self.servers = bench.start_ring(
             stack, None, 2, cores=(), options=self.options,
             options_of=lambda number: ["--rack", f"r{number}"])
@@ -145,7 +146,7 @@ class Kula(System):
         self.servers.append(self.stack.enter_context(bench.start(
             "kula", ["--ring-seeds", f"127.0.0.1:{self.servers[0].bus_port}",
                      "--datacenter", "dc1", "--rack", "r3", *self.options],
-            cores=(), saves=True)))
+            cores=())))
         return self.servers[-1]
 
     def remove_node(self) -> None:

@@ -27,7 +27,7 @@ def write(servers: list[bench.Server], number: int, size: int) -> int:
 
 
 def measure_ram(size: int, wait: int) -> list[int]:
-    """Return the growth in MiB of three nodes, and of a peer with two replicas."""
+    """Return the growth in MiB of three nodes, and of three peers."""
     with contextlib.ExitStack() as stack:
         groups = [bench.start_ring(stack, None, 2),
                   bench.start_replicated(stack)]

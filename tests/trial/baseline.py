@@ -10,6 +10,11 @@ from trial.tenants import key_of
 SAMPLE = 100  # reading more would undo the ageing
 # New connections and the other tenants' data take memory too.
 SLACK_BYTES = 6 * MB
+# CHANGELOG announces these. An upgrade may change no other setting.
+NEW_DEFAULTS = {("save", ""): "3600 1 300 100 60 10000",
+                ("server-view", "node"): "ring",
+                ("multi-key-isolation", "no"): "yes",
+                ("pipeline-order", "loose"): "strict"}
 
 
 def settings_of(ring):
@@ -19,7 +24,7 @@ def settings_of(ring):
             for node in ring}
 
 
-def differences(before, after):
+def differences(before, after, allowed):
     """Describe what changed. A new node must have what all others had."""
     first, *others = before.values()
     common = {name: value for name, value in first.items()
@@ -29,7 +34,8 @@ def differences(before, after):
         f"{name} of {node} was {value} and is {settings.get(name)}"
         for node, settings in after.items()
         for name, value in before.get(node, common).items()
-        if settings.get(name) != value)
+        if settings.get(name) not in (
+            value, allowed.get((name, str(value)), value)))
 
 
 class Baseline:
@@ -77,9 +83,10 @@ class Baseline:
             fault("growth", text)
         return text
 
-    def check(self, fault):
+    def check(self, fault, is_upgrade):
         """Report differences to `fault`, and return a figure."""
-        if changed := differences(self.settings, settings_of(self.site.ring)):
+        if changed := differences(self.settings, settings_of(self.site.ring),
+                                  NEW_DEFAULTS if is_upgrade else {}):
             fault("settings", changed)
         for number, ms in self._expiries(self.expiries).items():
             if ms != self.expiries[number]:

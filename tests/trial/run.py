@@ -136,7 +136,8 @@ class Trial:
             site.ring.wait_healthy()
             self.advance()
             self.check_cache()
-            self.figures.append(f"{self.phase}: {baseline.check(self.fault)}")
+            figure = baseline.check(self.fault, self.phase == "upgrade")
+            self.figures.append(f"{self.phase}: {figure}")
         self.phase = "end"
         results = self.program.finish()
         for loop in self.loops:

@@ -248,7 +248,7 @@ def reload(trial):
         trial.fault("reload", f"the file replaced the ring-wide {policy}")
     restart_node(trial, trial.dice.choice(ring))
     trial.advance()
-    if changed := differences(reloaded, settings_of(ring)):
+    if changed := differences(reloaded, settings_of(ring), {}):
         trial.fault("reverted by a restart", changed)
     deploy(ring, old)
     trial.site.ctl("config", "unset", policy)

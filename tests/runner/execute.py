@@ -26,6 +26,8 @@ MOST_SERVER_JOBS = (4 * JOBS if JOBS >= len(os.sched_getaffinity(0))
 KINDS = ("servers", "compute")
 PYTEST_SELECTED_NOTHING = 5
 COMPAT_PORTS = 6
+# Beside busy servers, the kernel gives nice 5 a third of the usual share.
+NICE_SLOWDOWN = 3
 ENVIRONMENT = {
     "KULA_SERVER": str(BUILD / "src/kula-server"),
     "KULA_TEST_TIMEOUT":
@@ -112,10 +114,7 @@ class Runner:
         self.options, self.marker = options, options.marker
         self.passes = resume.Passes(SOURCE, BUILD)
         self.keys, self.cases = {}, []
-        # timeout also makes itself the leader of a new process group.
-        self.prefix = ["timeout", "--kill-after=20",
-                       ENVIRONMENT["KULA_TEST_TIMEOUT"],
-                       *address_layout_prefix()]
+        self.prefix = address_layout_prefix()
         self.lock = threading.Lock()
         self.running = set()
         self.is_interrupted = False
@@ -207,12 +206,14 @@ class Runner:
                 *(SOURCE / test for test in job.tests),
                 f"--junitxml={junit}", "-m", self.marker_of(job)]
 
-    def execute(self, command, environment, log):
+    def execute(self, command, environment, log, limit):
         """Return exit status and CPU seconds. Leaves no process behind."""
         with log.open("wb") as output:
             process = subprocess.Popen(
-                self.prefix + command, env=environment, stdout=output,
-                stderr=output, stdin=subprocess.DEVNULL)
+                # timeout also makes itself the leader of a new process group.
+                ["timeout", "--kill-after=20", str(limit), *self.prefix,
+                 *command], env=environment, stdout=output, stderr=output,
+                stdin=subprocess.DEVNULL)
         self.running.add(process.pid)
         if self.is_interrupted:  # interrupt() may have come too early to see it
             signal_group(process.pid, signal.SIGTERM)
@@ -289,13 +290,15 @@ class Runner:
             command.insert(0, ENVIRONMENT["KULA_EMULATOR"])
         environment = self.environment_of(test)
         environment["CRITERION_OUTPUTS"] = f"xml:{junit}"
+        limit = float(ENVIRONMENT["KULA_TEST_TIMEOUT"])
         if kind_of(test) == "compute":
             command = ["nice", "-n", "5", *command]
+            limit *= NICE_SLOWDOWN
         if test.startswith("redis-compat/"):
             environment["KULA_PORTS"] = str(free_port(COMPAT_PORTS))
 
         start = time.monotonic()
-        status, cpu = self.execute(command, environment, log)
+        status, cpu = self.execute(command, environment, log, limit)
         seconds = time.monotonic() - start
         if is_pytest and status == PYTEST_SELECTED_NOTHING:
             status = 0

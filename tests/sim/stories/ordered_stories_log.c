@@ -763,19 +763,29 @@ CASE(ordered_log, a_forced_return_doubts_the_sets_that_have_run)
     sim_free(sim);
 }
 
-/* Return true if a node that restarts doubts the next generation. */
+enum restart { NO_RESTART, KILLED, POWER_LOST };
+
+/* Return true if a node that restarts doubts the next generation. It can catch
+ * up only between the two restarts. */
 static bool
-doubts_next_generation(bool is_copy, bool has_lost_power, bool has_caught_up)
+doubts_next_generation(bool is_copy, enum restart first, bool has_caught_up,
+                       enum restart second)
 {
     struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
     const struct generation *present;
     bool is_doubted;
 
     if (!has_caught_up) sim_partition(sim, 4, 3);
-    sim_crash(sim, 2, has_lost_power);
+    sim_crash(sim, 2, first == POWER_LOST);
     sim_start_slowly(sim, 2, 10);
     if (is_copy) sim->nodes[2].log.sets->copied_below = UINT64_MAX;
     (void)sim_run_for(sim, 8000);
+    if (second != NO_RESTART) {
+        sim_partition(sim, 4, 3);
+        sim_crash(sim, 2, second == POWER_LOST);
+        sim_start(sim, 2);
+        (void)sim_run_for(sim, 8000);
+    }
     present = &sim_sets(sim, 2)->present;
     follow_epoch(2, present->table->epoch + 1, false);
     is_doubted = rset_info(present->views[0].local->log).may_have_lost;
@@ -786,11 +796,13 @@ doubts_next_generation(bool is_copy, bool has_lost_power, bool has_caught_up)
 /* It may have voted there after its files were copied. */
 CASE(ordered_log, a_restored_node_doubts_a_newer_generation_until_it_catches_up)
 {
-    for (int has_lost_power = 0; has_lost_power < 2; has_lost_power++) {
-        cr_assert(doubts_next_generation(true, has_lost_power, false),
-                  "power loss: %d", has_lost_power);
-        cr_assert(not(doubts_next_generation(true, has_lost_power, true)));
-        cr_assert(not(doubts_next_generation(false, has_lost_power, false)));
+    for (enum restart first = KILLED; first <= POWER_LOST; first++) {
+        for (enum restart second = NO_RESTART; second <= POWER_LOST; second++) {
+            cr_expect(doubts_next_generation(true, first, false, second),
+                      "restarts: %u, %u", first, second);
+            cr_assert(not(doubts_next_generation(true, first, true, second)));
+            cr_assert(not(doubts_next_generation(false, first, false, second)));
+        }
     }
 }
 

@@ -175,6 +175,17 @@ durable_append(struct local_set *local, struct position position,
     set_log_append(stored->logged, position, header);
 }
 
+/* A predecessor also speaks for the successors that have no checkpoint yet. */
+static bool
+follows_restore(const struct local_set *local)
+{
+    const struct generation *present = &local->sets->present;
+
+    return local->follows_restore ||
+           (present->follows_restore &&
+            ring_set_epoch(local->set->id) != present->table->epoch);
+}
+
 static uint64_t
 checkpoint(struct durable *durable, struct stored_set *stored)
 {
@@ -189,7 +200,8 @@ checkpoint(struct durable *durable, struct stored_set *stored)
     wire_put_u8(out, (durable->is_strict ? DURABLE_STRICT : 0) |
                          (local->has_voted ? DURABLE_VOTED : 0) |
                          (local->has_changed ? DURABLE_CHANGED : 0) |
-                         (is_damaged ? DURABLE_DAMAGED : 0));
+                         (is_damaged ? DURABLE_DAMAGED : 0) |
+                         (follows_restore(local) ? DURABLE_RESTORED : 0));
     wire_put_u64(out, durable->is_waived ? 0 : local->sets->logged_run);
     wire_put_u64(out, durable->ran_through);
     rset_checkpoint(local->log, out);

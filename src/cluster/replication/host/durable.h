@@ -16,6 +16,7 @@ enum durable_flag {
     DURABLE_VOTED = 2,   /* a tenure may have begun in the set */
     DURABLE_CHANGED = 4, /* its keys may differ from its predecessors' */
     DURABLE_DAMAGED = 8, /* the log lacks some of its keys */
+    DURABLE_RESTORED = 16, /* the node may have run sets that the log lacks */
 };
 
 /* A set that the log knows. */

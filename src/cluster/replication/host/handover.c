@@ -99,8 +99,10 @@ static void
 start_unfilled(struct sets *sets, struct generation *generation, uint32_t index,
                bool is_heir)
 {
-    struct local_start start = {
-        .how = RSET_UNFILLED, .base.index = 1 + is_heir, .is_heir = is_heir};
+    struct local_start start = {.how = RSET_UNFILLED,
+                                .base.index = 1 + is_heir,
+                                .is_heir = is_heir,
+                                .is_restored = generation->follows_restore};
 
     if (recovered_find(sets, generation->table->sets[index].id, &start)) {
         start.is_heir = is_heir;
@@ -113,7 +115,6 @@ start_unfilled(struct sets *sets, struct generation *generation, uint32_t index,
             start.is_heir = false;
         }
     }
-    start.is_restored = generation->follows_restore;
     generation->views[index].local =
         local_set_new(sets, generation->table, index, start);
 }
@@ -182,8 +183,7 @@ resume_stopped(struct sets *sets)
 }
 
 /* Until a restored node has caught up, a generation that is news to it may be
- * one that it has run. A copy that is also truncated or damaged is not marked
- * as restored, so its generation has to tell. */
+ * one that it has run. */
 static bool
 may_have_forgotten(const struct generation *generation)
 {
@@ -191,9 +191,8 @@ may_have_forgotten(const struct generation *generation)
         const struct local_set *local =
             generation->views[generation->own[i]].local;
 
-        if (local != NULL && rset_info(local->log).is_restored) return true;
-        if (generation->follows_restore &&
-            (local == NULL || rset_info(local->log).may_have_lost))
+        if (local != NULL ? local->follows_restore
+                          : generation->follows_restore)
             return true;
     }
     return false;
@@ -208,7 +207,7 @@ handover_follow(struct sets *sets, struct ring_sets *table,
     bool is_new = known == NULL || known->epoch != table->epoch;
     /* A forced recovery can return to an earlier generation. */
     bool may_have_run = known == NULL || known->epoch > table->epoch;
-    bool follows_restore = known == NULL ? recovered_is_copy(sets)
+    bool follows_restore = known == NULL ? recovered_follows_restore(sets)
                                          : may_have_forgotten(&sets->present);
 
     if (known == NULL) recovered_judge(sets, table, before);

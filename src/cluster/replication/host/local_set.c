@@ -160,8 +160,11 @@ static void
 on_save(void *context)
 {
     struct local_set *local = context;
+    struct rset_info info = rset_info(local->log);
 
-    local->has_voted |= rset_info(local->log).tenure != local->first_promise;
+    local->has_voted |= info.tenure != local->first_promise;
+    local->follows_restore =
+        info.may_have_lost && (local->follows_restore || info.is_restored);
     durable_save(local);
     CHECK_RULES(host_check_saved(local));
 }
@@ -351,6 +354,7 @@ start_log(struct local_set *local, struct local_start start)
         !delivery_is_done(&sets->sloppy.keys, local->slots, set->slot_count, 0);
     read_leases_begin(local);
     rset_withhold(local->log, local->has_provisional, 0);
+    local->follows_restore |= start.follows_restore || start.is_restored;
     if (start.is_restored) rset_suspect_restore(local->log);
     rset_start(local->log, is_old_copy ? RSET_INTACT : start.how);
     if (is_old_copy && !rset_info(local->log).has_tenure) rset_fork(local->log);

@@ -31,7 +31,8 @@ struct local_start {
 
     bool is_recovered;    /* from the commit log, with these: */
     struct bytes entries; /* after the checkpoint (set_recovery.h) */
-    bool has_voted, has_changed, is_outdated; /* see struct local_set */
+    /* see struct local_set */
+    bool has_voted, has_changed, is_outdated, follows_restore;
 };
 
 /* See knows_restores in sets_config. */

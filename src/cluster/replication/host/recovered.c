@@ -54,8 +54,9 @@ is_empty(struct store *store)
     return entries == 0;
 }
 
-bool
-recovered_is_copy(const struct sets *sets)
+/* Return true if a set has not run since the log's files were copied. */
+static bool
+is_copy(const struct sets *sets)
 {
     const struct set_recovery *recovery = recovery_of(sets);
 
@@ -64,6 +65,18 @@ recovered_is_copy(const struct sets *sets)
             return local_set_knows_restores(sets);
     }
     return false;
+}
+
+bool
+recovered_follows_restore(const struct sets *sets)
+{
+    const struct set_recovery *recovery = recovery_of(sets);
+
+    for (size_t i = 0; recovery != NULL && i < recovery->count; i++) {
+        if (read_checkpoint(sets, &recovery->sets[i]).flags & DURABLE_RESTORED)
+            return true;
+    }
+    return is_copy(sets);
 }
 
 /* A set's first checkpoint is durable before it sends anything. So an undamaged
@@ -99,7 +112,7 @@ recovered_judge(struct sets *sets, const struct ring_sets *table,
         sets->config.log(sets->config.log_context,
                          "replica sets: the commit log is damaged or out of "
                          "date; this node's copies will be repaired");
-    } else if (recovered_is_copy(sets)) {
+    } else if (is_copy(sets)) {
         sets->config.log(sets->config.log_context,
                          "replica sets: the commit log was moved or restored, "
                          "and may lack later writes; this node counts again "
@@ -132,6 +145,8 @@ recovered_find(const struct sets *sets, uint64_t id, struct local_start *start)
         .has_voted = checkpoint.flags & DURABLE_VOTED,
         .has_changed = checkpoint.flags & (DURABLE_VOTED | DURABLE_CHANGED),
         .is_outdated = checkpoint.is_outdated,
+        .is_restored = is_copy(sets),
+        .follows_restore = checkpoint.flags & DURABLE_RESTORED,
     };
     if (set->loss == LOG_LOSS_UNSYNCED && !(checkpoint.flags & DURABLE_STRICT))
         start->how = RSET_TRUNCATED;

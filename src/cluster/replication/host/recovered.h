@@ -11,8 +11,8 @@
 /* Call it with the first layout, before the others. `before` may be NULL. */
 void recovered_judge(struct sets *sets, const struct ring_sets *table,
                      const struct ring_sets *before);
-/* Return true if a set has not run since the log's files were copied. */
-bool recovered_is_copy(const struct sets *sets);
+/* Return true if the node has not caught up since its files were copied. */
+bool recovered_follows_restore(const struct sets *sets);
 /* Return false if the log knows each set of this epoch that has run here. */
 bool recovered_may_have_run(const struct sets *sets, uint64_t epoch);
 /* Return false if the log knows nothing of the set. */

@@ -120,6 +120,7 @@ awaits(void *self, uint16_t node)
     struct relay *relay = self;
     uint32_t health =
         ring_view_health(ring_view(worker_ring(relay->worker)), node);
+    uint32_t gone = PEER_DOWN | PEER_RETURNING;
 
     if (node == mail_own_node(relay->worker))
         return relay->spec->view == CMD_VIEW_CLIENTS ||
@@ -139,8 +140,10 @@ awaits(void *self, uint16_t node)
      * start, which must work during an outage. */
     if (relay->spec->view == CMD_VIEW_SETTINGS && relay->round == ROUND_CONFIRM)
         return false;
-    if (relay->is_change && !(health & (PEER_DOWN | PEER_RETURNING)))
-        return true;
+    /* After half the ring has died, no node is declared DOWN. CONFIG SET need
+     * not wait for that, because it leaves a hint. */
+    if (relay->spec->view == CMD_VIEW_SETTINGS) gone |= PEER_SILENT;
+    if (relay->is_change && !(health & gone)) return true;
     relay->absent = node;
     hand_off(relay, node);
     return false;

@@ -88,6 +88,23 @@ CASE(view, a_change_does_without_a_node_that_has_just_crashed)
     sim_free(sim);
 }
 
+/* The last node gives no verdicts, so the others stay SUSPECT. */
+CASE(view, a_change_does_without_nodes_that_nobody_declares_down)
+{
+    begin(1);
+    for (uint32_t node = 1; node < NODES; node++)
+        sim_crash(sim, node, false);
+    SAYS(sim, 0, "CONFIG SET timeout 900", OK);
+    SAYS(sim, 0, "CONFIG SET maxmemory 1gb", OK);
+    for (uint32_t node = 1; node < NODES; node++)
+        sim_start(sim, node);
+    becomes_quiet(sim, NODES, QUIET_MS);
+    (void)sim_run_for(sim, SETTLE_MS);
+    cr_assert(nodes_with(SETTING_TIMEOUT, 900) == NODES);
+    cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == NODES);
+    sim_free(sim);
+}
+
 CASE(view, a_node_gets_the_changes_that_it_has_missed)
 {
     for (uint32_t is_crash = 0; is_crash < 2; is_crash++) {

@@ -554,6 +554,16 @@ evict_note_new_policy(struct node *node)
     atomic_store(&node_shared(node)->has_overfull_slots, false);
 }
 
+void
+evict_note_ring_limit(struct worker *worker, int64_t old_bytes)
+{
+    int64_t bytes =
+        settings_int(worker_shared(worker)->settings, SETTING_MAXMEMORY);
+
+    if (old_bytes > 0 && (bytes == 0 || bytes > old_bytes))
+        evict_note_new_policy(worker_node(worker));
+}
+
 static void
 evict_tick(struct worker *worker)
 {

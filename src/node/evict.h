@@ -37,6 +37,9 @@ void evict_pace_writes(struct worker *worker, struct log *log, bool is_behind);
 /* Call it on any worker, with or without a bus, when eviction has been allowed.
  * Writes then ignore for a moment which owners were full before. */
 void evict_note_new_policy(struct node *node);
+/* The same if a CONFIG SET for all nodes has raised maxmemory from `old_bytes`.
+ * A change of this node alone says nothing about the other owners. */
+void evict_note_ring_limit(struct worker *worker, int64_t old_bytes);
 
 extern const struct service evict_service;
 

@@ -6,6 +6,7 @@ import re
 import shutil
 import signal
 import socket
+import time
 
 import pytest
 import redis
@@ -124,6 +125,30 @@ def test_config_set_of_the_policy_cures_a_full_ring(start_ring):
 
     wait_for(lambda: total("evicted_keys") ==
              3 * total("primary_evicted_keys") > 0)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("at, limit", [(0, "1gb"), (1, "1gb"), (2, "0")])
+def test_a_raised_maxmemory_admits_the_next_write(start_ring, at, limit):
+    ring = start_ring(3)
+    client = ring[at].client()
+
+    def is_refused():
+        try:
+            return not client.set("key", 1)
+        except redis.ResponseError as error:
+            return "maxmemory" in str(error)
+
+    client.config_set("maxmemory", "1mb")
+    time.sleep(3)  # gossip reports that all owners are full
+    for node in ring:  # a raise of one node leaves the others protected
+        node.here("CONFIG", "SET", "maxmemory", "1gb")
+        assert is_refused()
+        node.here("CONFIG", "SET", "maxmemory", "1mb")
+    time.sleep(2)  # a node may have withdrawn its report meanwhile
+    client.config_set("maxmemory", limit)
+    for node in ring:
+        assert node.client().set("key", 1)
 
 
 @pytest.mark.full

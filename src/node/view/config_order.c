@@ -1,5 +1,6 @@
 #include "node/view/config_order.h"
 
+#include "node/evict.h"
 #include "node/services/service/api.h"
 #include "node/time/ring_time.h"
 #include "node/view/part.h"
@@ -205,6 +206,7 @@ apply(const struct cmd_call *call, const struct bytes *replaced)
     struct wire_reader reader;
     struct stamp version;
     struct buf args = {0};
+    int64_t limit;
 
     if (call->arg_count < 5 || call->arg_count % 2 == 0) return false;
     reader = wire_reader(call->args[call->arg_count - 1]);
@@ -220,10 +222,12 @@ apply(const struct cmd_call *call, const struct bytes *replaced)
     }
     newer.args = (const void *)args.data;
     newer.arg_count = (uint32_t)(args.used / sizeof(*call->args));
+    limit = settings_int(worker_shared(worker)->settings, SETTING_MAXMEMORY);
     if (newer.arg_count > 2)
         admin_config_set(&newer);
     else
         reply_ok(call->reply);
+    evict_note_ring_limit(worker, limit);
     for (uint32_t at = 2; at < newer.arg_count; at += 2) {
         int id = settings_find(newer.args[at]);
 

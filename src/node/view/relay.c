@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "node/admin/clients.h"
+#include "node/evict.h"
 #include "node/links/bus.h"
 #include "node/messages/monitor.h"
 #include "node/messages/queries.h"
@@ -378,10 +379,14 @@ advance(struct relay *relay)
     if (relay->failures > 0) return false;
     renew_late_pause(relay);
     if (relay->round == ROUND_CHECK) {
+        int64_t limit = settings_int(worker_shared(relay->worker)->settings,
+                                     SETTING_MAXMEMORY);
+
         if (relay->differing != 0) return false;
         note_replaced(relay);
         if (relay->own.used > 0) answer_here(relay, &relay->own, &relay->parts);
         if (is_error(buf_bytes(&relay->parts))) return false;
+        evict_note_ring_limit(relay->worker, limit);
         if (relay->plan.run.used > 0) {
             if (relay->spec->view == CMD_VIEW_SETTINGS)
                 relay->version =

@@ -51,3 +51,19 @@ def test_every_owner_frees_expired_fields(start_ring):
         reader = node.client()
         reader.execute_command("KULA.QUORUM", "R", 1)
         wait_for(lambda: reader.hlen("h") == 1)
+
+
+@pytest.mark.full
+def test_a_large_write_across_sets_leaves_no_buffer(start_ring):
+    ring = start_ring(4, "--save", "")
+
+    def allocated():
+        return [node.here("INFO", "memory")["allocator_allocated"]
+                for node in ring]
+
+    before, client = allocated(), ring[0].client()
+    large = {f"{{tag}}{i}": os.urandom(64 * 1024) for i in range(60)}
+    client.mset(large | dict.fromkeys(range(20), 1))
+    client.flushall()
+    wait_for(lambda: all(now - then < 3.75 * MB
+                         for now, then in zip(allocated(), before)))

@@ -9,7 +9,6 @@ from typing import NamedTuple
 LONG = {
     "tests/sim/age_swarm": 1,
     "tests/model/check": 1,
-    "tests/system/test_client_table.py": 1,
     "tests/sim/ring_swarm": 1,
     "tests/sim/fresh-seeds": 1,
     "tests/sim/ring_stories": 4,
@@ -39,9 +38,10 @@ LONG = {
     "redis-compat/run-clients-ring": 1,
     "redis-compat/run-differ": 1,
 }
-# Scripts that are what pytest.mark.alone makes a case: a busy machine changes
-# what they measure.
-ALONE = ("tests/process/ring_repair.py",)
+# These run by themselves in the long gates. A busy machine changes what the
+# first measures. The second runs dozens of busy clients, which would starve the
+# servers of other tests.
+ALONE = ("tests/process/ring_repair.py", "tests/system/test_client_table.py")
 NAME_ENDINGS = string.ascii_letters + string.digits + "_"
 # pytest takes as long to start as a short file takes to run.
 FILES_PER_JOB = 6

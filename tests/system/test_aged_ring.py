@@ -65,7 +65,7 @@ class AgedRing:
         self.write(node, kinds=["string", "counter", "hash", "set", "zset"])
         self.ring.heal()
         self.ring.wait_healthy()
-        assert node.ctl("config", "unset", "sloppy-quorum").returncode == 0
+        assert node.ctl("config", "set", "sloppy-quorum", 0).returncode == 0
 
     def scale_up_and_down(self, meanwhile):
         ring, seeds = self.ring, list(self.ring.seeds)

@@ -29,28 +29,62 @@ of bytes carried so far:
                           of the next connections says (a JSON line each:
                           seconds, direction, hex)
 
+A piece is what one read returns. Delays are rounded up to a millisecond.
+
 It ends with its standard input."""
 
+import collections
+import contextlib
+import heapq
+import itertools
 import json
-import queue
+import os
 import random
+import select
 import socket
 import sys
-import threading
 import time
 
 HEAD_BYTES = 48
+PIECE_BYTES = 262144
 QUEUED_PIECES = 256
 RESEND_SECONDS = 0.2
+CONNECT_SECONDS = 5
+HELLO_SECONDS = 1
+NICENESS = -10
 
 ids = {}
 EVERYWHERE = (None, None)
 rules = {EVERYWHERE: ("open", 0)}  # (from, to) -> (rule, seconds)
-changed = threading.Condition()
-connections = []
-carried = [0, 0]
+connections = set()
+carried = 0
 dice = random.Random(1)
 record = {"path": None, "next": 0}
+
+# One thread serves all sockets. Threads would each wait for the interpreter's
+# lock, and all links stand still while its holder waits for a core.
+poller = select.epoll()
+handlers = {}  # descriptor -> function of its events
+timers = []  # a heap of (time, serial, function)
+serials = itertools.count()
+# recv() would allocate PIECE_BYTES for each small frame.
+room = memoryview(bytearray(PIECE_BYTES))
+
+
+def watch(file, events, handler=None):
+    """Without events, the file leaves the poller, which would go on reporting
+    its errors."""
+    number = file.fileno()
+    if events:
+        (poller.modify if number in handlers else poller.register)(
+            number, events)
+        handlers[number] = handler
+    elif handlers.pop(number, None):
+        poller.unregister(number)
+
+
+def call_at(due, function):
+    heapq.heappush(timers, (due, next(serials), function))
 
 
 def caller_of(hello):
@@ -66,150 +100,271 @@ def caller_of(hello):
     return hello[at:at + 16].hex()
 
 
+class Way:
+    """One direction of a connection."""
+
+    def __init__(self, connection, source, target, is_forward):
+        self.connection, self.is_forward = connection, is_forward
+        self.source, self.target = source, target
+        self.back = None  # the other direction
+        self.kind, self.seconds = "open", 0
+        self.pieces = collections.deque()  # of (when it is due, bytes)
+        self.unsent = b""  # has passed the rules, but the target is full
+        self.events = 0  # that the source is watched for
+        self.has_timer = self.has_ended = self.is_shortened = False
+
+    def watch_source(self):
+        events = select.EPOLLOUT if self.back.unsent else 0
+        if not self.has_ended and len(self.pieces) < QUEUED_PIECES:
+            events |= select.EPOLLIN
+        if events != self.events:
+            self.events = events
+            watch(self.source, events, self.on_source)
+
+    def on_source(self, events):
+        if events != select.EPOLLIN and self.back.unsent:
+            self.back.advance()
+        if events != select.EPOLLOUT and self.events & select.EPOLLIN:
+            self.read()
+
+    def read(self):
+        global carried
+        try:
+            size = self.source.recv_into(room)
+        except BlockingIOError:
+            return
+        except OSError:
+            size = 0
+        if size:
+            carried += size
+            self.take(bytes(room[:size]))
+        else:
+            self.has_ended = True
+        self.advance()
+
+    def take(self, piece):
+        connection = self.connection
+        if connection.tape:
+            connection.note(self.is_forward, piece)
+        if connection.caller_id is None and self.is_forward:
+            connection.identify(piece)
+        due = 0
+        if self.kind == "delay" and self.seconds:
+            due = time.monotonic() + self.seconds
+        elif self.kind == "lose" and not dice.randrange(self.seconds):
+            due = time.monotonic() + RESEND_SECONDS
+        self.pieces.append((due, piece))
+
+    def on_timer(self):
+        self.has_timer = False
+        self.advance()
+
+    def advance(self):
+        """Send what may go. No rule holds back the end of a connection, but it
+        follows the last piece."""
+        if self.connection not in connections:
+            return
+        try:
+            while data := self.unsent or self.release():
+                self.unsent = data
+                sent = self.target.send(data)
+                if sent < len(data):
+                    self.unsent = memoryview(data)[sent:]
+                    break
+                self.unsent = b""
+        except BlockingIOError:
+            pass
+        except OSError:
+            return self.connection.close()
+        if self.has_ended and not self.pieces and not self.unsent:
+            return self.connection.close()
+        self.watch_source()
+        self.back.watch_source()
+
+    def release(self):
+        """Return the pieces that the rules let pass now, for one send."""
+        pieces = self.pieces
+        if (not pieces or self.kind == "stall"
+                or self.is_forward and self.connection.awaits_hello):
+            return b""
+        now, passed, size = time.monotonic(), [], 0
+        while pieces and size < PIECE_BYTES:
+            due = pieces[0][0]
+            if due > now:
+                if not self.has_timer:
+                    self.has_timer = True
+                    call_at(due, self.on_timer)
+                break
+            if self.is_shortened:
+                if size:
+                    break
+                raise ConnectionError("shortened")
+            passed.append(self.hurt(pieces.popleft()[1]))
+            size += len(passed[-1])
+        return b"".join(passed)
+
+    def hurt(self, piece):
+        if (self.kind not in ("alter", "shorten")
+                or dice.randrange(self.seconds) > 0):
+            return piece
+        at = dice.randrange(len(piece))
+        if self.kind == "shorten":
+            for way in self.connection.ways:
+                way.is_shortened = True
+            return piece[:at]
+        return piece[:at] + bytes([piece[at] ^ 1 << dice.randrange(8)]) + \
+            piece[at + 1:]
+
+
 class Connection:
     def __init__(self, client, server, answerer):
-        self.sockets = (client, server)
         self.caller_id, self.answerer = None, answerer
-        self.is_known = threading.Event()
+        self.hello, self.awaits_hello = b"", True
         self.tape = None
-        with changed:  # each listener has its thread: one tape for each
-            if record["path"]:
-                self.tape = open(f"{record['path']}.{record['next']}", "w")
-                record["next"] += 1
+        if record["path"]:
+            self.tape = open(f"{record['path']}.{record['next']}", "w")
+            record["next"] += 1
         self.start = time.monotonic()
-        for source, target, is_forward in ((client, server, True),
-                                           (server, client, False)):
-            pieces = queue.Queue(QUEUED_PIECES)
-            for work in (self.read, self.write):
-                threading.Thread(target=work, daemon=True, args=(
-                    source if work == self.read else target, pieces,
-                    is_forward)).start()
+        self.ways = forth, back = (Way(self, client, server, True),
+                                   Way(self, server, client, False))
+        forth.back, back.back = back, forth
+        connections.add(self)
+        self.look_up_rules()
+        self.advance()
 
     @property
     def caller(self):
         return ids.get(self.caller_id)
 
-    def rule(self, is_forward):
+    def look_up_rules(self):
         pair = (self.caller, self.answerer)
-        return rules.get(pair if is_forward else pair[::-1],
-                         rules[EVERYWHERE])
+        for way, key in zip(self.ways, (pair, pair[::-1])):
+            way.kind, way.seconds = rules.get(key, rules[EVERYWHERE])
 
-    def read(self, source, pieces, is_forward):
-        seen = b""
-        try:
-            while True:
-                piece = source.recv(262144)
-                if not piece:
-                    break
-                if is_forward and not self.is_known.is_set():
-                    seen += piece
-                    who = caller_of(seen)
-                    if who is not None:
-                        self.caller_id = who
-                        self.is_known.set()
-                carried[is_forward] += len(piece)
-                if self.tape:
-                    self.note(is_forward, piece)
-                kind, seconds = self.rule(is_forward)
-                if kind == "lose":
-                    seconds = 0 if dice.randrange(seconds) else RESEND_SECONDS
-                elif kind != "delay":
-                    seconds = 0
-                pieces.put((time.monotonic() + seconds, piece))
-        except OSError:
-            pass
-        pieces.put((0, b""))
+    def advance(self):
+        for way in self.ways:
+            way.advance()
+
+    def identify(self, piece):
+        """Half a HELLO waits for the rest, or it would slip past a stall."""
+        is_first = not self.hello
+        self.hello += piece
+        self.caller_id = caller_of(self.hello)
+        if self.caller_id is not None:
+            self.hello, self.awaits_hello = b"", False
+            self.look_up_rules()
+        elif is_first:
+            call_at(time.monotonic() + HELLO_SECONDS, self.give_up_hello)
+
+    def give_up_hello(self):
+        self.awaits_hello = False
+        self.advance()
 
     def note(self, is_forward, piece):
-        with changed:  # both directions write here
-            self.tape.write(json.dumps([
-                time.monotonic() - self.start, ">" if is_forward else "<",
-                piece.hex()]) + "\n")
-            self.tape.flush()
-
-    def write(self, target, pieces, is_forward):
-        try:
-            while True:
-                due, piece = pieces.get()
-                if not piece:
-                    break
-                delay = due - time.monotonic()
-                if delay > 0:
-                    time.sleep(delay)
-                if is_forward:
-                    self.is_known.wait(1)
-                with changed:
-                    while self.rule(is_forward)[0] == "stall":
-                        changed.wait()
-                piece = self.hurt(is_forward, piece)
-                target.sendall(piece)
-        except OSError:
-            pass
-        self.close()
-
-    def hurt(self, is_forward, piece):
-        kind, rarity = self.rule(is_forward)
-        if kind not in ("alter", "shorten") or dice.randrange(rarity) > 0:
-            return piece
-        at = dice.randrange(len(piece))
-        if kind == "shorten":
-            self.hurt = self.end
-            return piece[:at]
-        return piece[:at] + bytes([piece[at] ^ 1 << dice.randrange(8)]) + \
-            piece[at + 1:]
-
-    def end(self, is_forward, piece):
-        raise ConnectionError("shortened")
+        print(json.dumps([time.monotonic() - self.start,
+                          ">" if is_forward else "<", piece.hex()]),
+              file=self.tape, flush=True)
 
     def close(self):
-        for end in self.sockets:
-            try:
+        connections.remove(self)
+        for way in self.ways:
+            way.events = 0
+            way.pieces.clear()
+            watch(way.source, 0)
+            with way.source as end, contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
+                # Unread bytes would turn the close into a reset.
+                while end.recv_into(room):
+                    pass
+        if self.tape:
+            self.tape.close()
 
 
-def serve(listener, to, node):
-    while True:
+def accept(listener, to, node):
+    try:
         client, _ = listener.accept()
-        try:
-            server = socket.create_connection(to, 5)
-        except OSError:
+    except (BlockingIOError, ConnectionError):
+        return
+    server, is_pending = socket.socket(), True
+    for end in (client, server):
+        end.setblocking(False)
+        end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def settle(events=0):
+        nonlocal is_pending
+        if not is_pending:
+            return
+        is_pending = False
+        watch(server, 0)
+        if events == select.EPOLLOUT:
+            Connection(client, server, node)
+        else:
             client.close()
-            continue
-        for end in (client, server):
-            end.settimeout(None)
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        connections.append(Connection(client, server, node))
+            server.close()
+
+    server.connect_ex(to)  # a failure shows as EPOLLHUP
+    watch(server, select.EPOLLOUT, settle)
+    call_at(time.monotonic() + CONNECT_SECONDS, settle)
 
 
 def obey(order):
     if "listen" in order:
-        listener = socket.socket()
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        listener.bind(tuple(order["listen"]))
-        listener.listen(64)
-        threading.Thread(target=serve, daemon=True, args=(
-            listener, tuple(order["to"]), order["node"])).start()
+        listener = socket.create_server(tuple(order["listen"]), backlog=64)
+        listener.setblocking(False)
+        watch(listener, select.EPOLLIN, lambda _: accept(
+            listener, tuple(order["to"]), order["node"]))
     elif "id" in order:
         ids[order["id"]] = order["node"]
+        apply_rules()
     elif "rule" in order:
-        with changed:
-            pair = (order.get("from"), order.get("to"))
-            rules[pair] = (order["rule"], order.get("seconds", 0))
-            changed.notify_all()
+        pair = (order.get("from"), order.get("to"))
+        rules[pair] = (order["rule"], order.get("seconds", 0))
+        apply_rules()
     elif "cut" in order:
-        for connection in connections:
+        for connection in list(connections):
             if order["cut"] in (connection.caller, connection.answerer):
                 connection.close()
     elif "record" in order:
         record["path"], record["next"] = order["record"], 0
 
 
+def apply_rules():
+    for connection in list(connections):
+        connection.look_up_rules()
+        connection.advance()
+
+
+def serve_until_input():
+    """Handlers are fetched before any runs, because one may close a socket and
+    the next reuse its descriptor."""
+    has_input = False
+    while not has_input:
+        while timers and timers[0][0] <= time.monotonic():
+            heapq.heappop(timers)[2]()
+        wait = max(0, timers[0][0] - time.monotonic()) if timers else None
+        for handler, events in [(handlers.get(number), events)
+                                for number, events in poller.poll(wait)]:
+            if handler:
+                handler(events)
+            else:
+                has_input = True
+
+
 def main():
-    for line in sys.stdin:
-        obey(json.loads(line))
-        print(sum(carried), flush=True)
+    # A network does not wait for a core. If the relay does, the nodes see an
+    # outage that no test ordered.
+    with contextlib.suppress(PermissionError):
+        os.setpriority(os.PRIO_PROCESS, 0, NICENESS)
+    poller.register(sys.stdin, select.EPOLLIN)
+    rest = b""
+    while True:
+        serve_until_input()
+        if not (text := os.read(sys.stdin.fileno(), PIECE_BYTES)):
+            return
+        *lines, rest = (rest + text).split(b"\n")
+        for line in lines:
+            obey(json.loads(line))
+            print(carried, flush=True)
 
 
 if __name__ == "__main__":

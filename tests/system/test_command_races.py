@@ -12,7 +12,8 @@ import time
 
 import pytest
 
-from divided import at_once, connect, delayed, led_keys, multi, relayed_ring
+from divided import (at_once, connect, delayed, is_error, led_keys, multi,
+                     relayed_ring)
 
 SCRIPT = "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}"
 SWAP = ("local a, b = redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]) "
@@ -112,6 +113,18 @@ def in_order(reply):
     return [in_order(each) for each in reply]
 
 
+def lettered(reply, keys):
+    """Name the keys A, B and C, so that races on other keys compare."""
+    if isinstance(reply, list):
+        return [lettered(each, keys) for each in reply]
+    for letter, key in zip("ABC", keys):
+        if reply == key.encode():
+            return letter.encode()
+        if is_error(reply):
+            reply = reply.replace(key, letter)
+    return reply
+
+
 class Race:
     def __init__(self, types, line, keys, change, words):
         names = dict(zip("ABC", keys))
@@ -138,6 +151,7 @@ class Race:
         client.many(self.reset)
         reply, written = run()
         outcome = [reply, written[-1], client.many(multi(*self._reads()))[-1]]
+        outcome = lettered(outcome, self.keys)
         return in_order(outcome) if self.types[0] == "set" else outcome
 
     def serial_outcomes(self, client):
@@ -178,16 +192,18 @@ def test_each_result_is_one_that_a_single_server_gives(ring, start_node, types):
     def wrong_outcomes(line):
         dice, reference = random.Random(line), connect(single)
         clients, wrong = [connect(node) for node in ring], []
-        for change, _ in itertools.product(CHANGES, range(8)):
+        for change, repeat in itertools.product(CHANGES, range(8)):
             keys = [tag + line.split()[0] for tag in dice.sample(tags, 3)]
             race = Race(types, line, keys, change, words)
+            if repeat == 0:
+                allowed = race.serial_outcomes(reference)
             racer, writer = dice.sample(clients, 2)
             # The writer takes effect some round trips after it is sent.
             lag = dice.uniform(-0.01, 0.05)
             outcome = race.outcome(racer, lambda: at_once(
                 lambda: after(lag, racer, *race.command),
                 lambda: after(-lag, writer.many, race.writer)))
-            if outcome not in (allowed := race.serial_outcomes(reference)):
+            if outcome not in allowed:
                 wrong.append(f"{change}: {outcome} is not in {allowed}")
         return wrong
 

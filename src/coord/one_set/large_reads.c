@@ -50,7 +50,7 @@ count_replies(struct coord *coord, struct buf *list)
 
 static bool
 reaches(const struct coord *coord, const struct cmd_call *call, size_t least,
-        bool any_type)
+        bool any_type, size_t if_locked)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -58,7 +58,7 @@ reaches(const struct coord *coord, const struct cmd_call *call, size_t least,
 
     if (call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) return false;
     for (uint32_t i = 0; i < count && bytes < least; i++)
-        bytes += large_values_peek(coord->store, &keys[i], any_type);
+        bytes += large_values_peek(coord->store, &keys[i], any_type, if_locked);
     return bytes >= least;
 }
 
@@ -66,7 +66,15 @@ bool
 large_reads_reach(const struct coord *coord, const struct cmd_call *call,
                   size_t least)
 {
-    return reaches(coord, call, least, false);
+    return reaches(coord, call, least, false, 0);
+}
+
+/* A slot is locked just when another worker copies its large value. If such a
+ * read passed, two workers would let each other run all their waiting reads. */
+static bool
+may_be_large(const struct coord *coord, const struct cmd_call *call)
+{
+    return reaches(coord, call, BUFFER_BUDGET_FROM, true, BUFFER_BUDGET_FROM);
 }
 
 /* Another reply would only add to what its client has not read yet. */
@@ -93,7 +101,7 @@ large_reads_must_wait(struct coord *coord, struct op *op,
 
     if (op->serial == reads->reserved_serial) reads->reserved_until_ms = 0;
     if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
-        !reaches(coord, call, BUFFER_BUDGET_FROM, true))
+        !may_be_large(coord, call))
         return false;
     if (!is_asker_full && !is_behind) {
         reads->reserved_serial = op->serial;

@@ -73,7 +73,7 @@ value_bytes(const struct holding *holding, const struct piece_command *command)
     for (uint32_t i = 0; i < command->key_count; i++)
         bytes += large_values_peek(holding->call.store,
                                    &holding->call.keys[command->first_key + i],
-                                   true);
+                                   true, 0);
     return bytes;
 }
 

@@ -63,12 +63,12 @@ large_values_receive(struct large_offer *offer, struct bytes part)
 
 size_t
 large_values_peek(struct store *store, const struct store_key *key,
-                  bool any_type)
+                  bool any_type, size_t if_locked)
 {
     struct place place;
     size_t size = 0;
 
-    if (!store_try_lock_lazily(store, key->slot)) return 0;
+    if (!store_try_lock_lazily(store, key->slot)) return if_locked;
     place = lookup_key(store, key).place;
     if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
         size = codec_plain_bytes(place_object(place));

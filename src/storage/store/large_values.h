@@ -37,9 +37,10 @@ bool large_values_offer(struct store *store, size_t key_size, size_t size,
 void large_values_receive(struct large_offer *offer, struct bytes part);
 
 /* Estimate the length of the key's string. Return 0 if there is none in memory,
- * or if its slot is locked. With `any_type`, a collection counts too. */
+ * and `if_locked` if its slot is locked. With `any_type`, a collection counts
+ * too. */
 size_t large_values_peek(struct store *store, const struct store_key *key,
-                         bool any_type);
+                         bool any_type, size_t if_locked);
 /* Guess whether the key has a string that can be pinned. */
 bool large_values_may_pin(struct store *store, const struct store_key *key);
 

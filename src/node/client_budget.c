@@ -387,6 +387,8 @@ client_budget_admits_reply(struct cmd_env *env, struct client *client)
     struct budget *budget = budget_of(worker);
     struct session *session = session_of(client);
 
+    /* A read in the ring asks again and again, and must keep its place. */
+    if (session->footprint.wait == FOOTPRINT_AWAITS_REPLY) return false;
     if (may_grow(budget, session)) return true;
     begin_wait(worker, session, FOOTPRINT_AWAITS_REPLY);
     return false;
@@ -508,7 +510,8 @@ client_budget_update(struct worker *worker, struct session *session)
         footprint->is_refused =
             session->out.used > 0 && session->delay == DELAY_NONE;
         throttle(worker, session);
-    } else if (budget->favoured != session || !session->is_stalled) {
+    } else if (budget->favoured != session ||
+               (!session->is_stalled && session->client.ops == NULL)) {
         unlist(budget, session);
     }
     if (was_favoured && budget->favoured == NULL) serve_waiters(worker);

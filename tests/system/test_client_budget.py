@@ -105,6 +105,34 @@ def test_unread_replies_wait(cache, connect):
     assert max(map(peak, cache)) < LIMIT
 
 
+@pytest.mark.parametrize("read", [("LRANGE", "list", 0, -1), ("GET", "text")],
+                         ids=["list", "string"])
+def test_a_ring_makes_no_replies_beyond_the_budget(start_ring, connect, read):
+    """No container is full here, so only the budget holds the reads back."""
+    ring = start_ring(3, "--maxmemory", "200mb", "--maxmemory-clients", "8mb")
+    node = ring[0]
+    node.call("RPUSH", "list", *[VALUE[:9000]] * 100)
+    node.call("SET", "text", VALUE)
+    before = node.info()["used_memory_peak"]
+    for client in connect([node], 100, receive_room=4096):
+        client.sock.sendall(command(*read) * 8)
+    wait_for(lambda: total(ring, "evicted_clients") >= 20)
+    assert node.info()["used_memory_peak"] - before < 32 * MIB
+
+
+def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect):
+    node = start_ring(3, "--maxmemory-clients", "10mb")[0]
+    holder, *readers = connect([node], 9)
+    holder("RPUSH", "list", VALUE)
+    assert holder.many([("CLIENT", "NO-EVICT", "on"), ("MULTI",),
+                        ("SET", "key", VALUE * 19)])[-1] == "+QUEUED"
+    reads = [("LRANGE", "list", 0, -1), ("LLEN", "list")] * 4
+    with ThreadPoolExecutor(len(readers)) as pool:
+        for replies in pool.map(lambda reader: reader.many(reads), readers):
+            assert replies == [[VALUE], ":1"] * 4
+    assert total([node], "client_budget_pauses") > 0
+
+
 @SIZES
 def test_the_copies_of_a_large_reply_fit(cache, connect):
     client, = connect(cache, 1)

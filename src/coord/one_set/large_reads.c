@@ -77,12 +77,37 @@ may_be_large(const struct coord *coord, const struct cmd_call *call)
     return reaches(coord, call, BUFFER_BUDGET_FROM, true, BUFFER_BUDGET_FROM);
 }
 
+static bool
+is_budget_tight(const struct coord *coord, const struct op *op)
+{
+    return UNLIKELY(coord->env->limits.is_tight) && op->asker.client != NULL;
+}
+
 /* Another reply would only add to what its client has not read yet. */
 static bool
 is_client_full(const struct coord *coord, const struct op *op)
 {
-    return coord->env->limits.is_tight && op->asker.client != NULL &&
-           op->asker.client->out_used > 0;
+    return is_budget_tight(coord, op) && op->asker.client->out_used > 0;
+}
+
+/* After false, the client is in line for the clients' budget. */
+static bool
+has_turn(const struct coord *coord, const struct op *op)
+{
+    return coord->env->shared->host->admits_reply(coord->env, op->asker.client);
+}
+
+bool
+large_reads_must_drop(const struct coord *coord, const struct op *op,
+                      size_t bytes)
+{
+    struct client *client = op->asker.client;
+
+    if (bytes < BUFFER_BUDGET_FROM || !is_budget_tight(coord, op) ||
+        has_turn(coord, op))
+        return false;
+    client->op_largest = max_u64(client->op_largest, bytes);
+    return true;
 }
 
 bool
@@ -100,6 +125,10 @@ large_reads_must_wait(struct coord *coord, struct op *op,
                      op->serial > reads->reserved_serial;
 
     if (op->serial == reads->reserved_serial) reads->reserved_until_ms = 0;
+    if (!is_asker_full && is_budget_tight(coord, op) &&
+        op->asker.client->op_largest >= BUFFER_BUDGET_FROM &&
+        may_be_large(coord, call) && !has_turn(coord, op))
+        return true;
     if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
         !may_be_large(coord, call))
         return false;

@@ -4,6 +4,7 @@
 #include "base/timing.h"
 #include "bus/wire.h"
 #include "cluster/replication/host/check.h"
+#include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/local_set.h"
 #include "cluster/replication/host/recovered.h"
@@ -198,6 +199,17 @@ may_have_forgotten(const struct generation *generation)
     return false;
 }
 
+/* Their checkpoints speak for the successors that have none yet. */
+static void
+save_predecessors(const struct generation *before)
+{
+    for (uint32_t i = 0; i < before->own_count; i++) {
+        struct local_set *local = before->views[before->own[i]].local;
+
+        if (local != NULL) durable_save(local);
+    }
+}
+
 /* A layout drops or replaces a generation only once its successors run. */
 bool
 handover_follow(struct sets *sets, struct ring_sets *table,
@@ -236,6 +248,7 @@ handover_follow(struct sets *sets, struct ring_sets *table,
         relate_generations(sets);
         start_remaining(sets, &sets->before);
         resume_stopped(sets);
+        if (follows_restore) save_predecessors(&sets->before);
     }
     buf_deinit(&sets->stopped);
     return is_new;

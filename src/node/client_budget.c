@@ -37,6 +37,7 @@ struct budget {
     uint32_t holder_count;
     struct session *favoured;
     uint64_t favoured_commands; /* its count when it was chosen */
+    uint32_t favoured_ticks;    /* since then */
     int64_t served_ms; /* released clients need a turn to take their memory */
     /* As of the last look(). */
     uint64_t own_bytes, total_bytes;
@@ -350,6 +351,7 @@ favour(struct budget *budget, struct session *session)
     list(budget, session);
     budget->favoured = session;
     budget->favoured_commands = session->client.commands;
+    budget->favoured_ticks = 0;
 }
 
 /* Return true if the client may take more of a tight budget. */
@@ -387,6 +389,9 @@ client_budget_admits_reply(struct cmd_env *env, struct client *client)
     struct budget *budget = budget_of(worker);
     struct session *session = session_of(client);
 
+    /* Its large request leaves only after this reply, and the favoured client
+     * may be waiting for that. */
+    if (session->footprint.runs_large) return true;
     /* A read in the ring asks again and again, and must keep its place. */
     if (session->footprint.wait == FOOTPRINT_AWAITS_REPLY) return false;
     if (may_grow(budget, session)) return true;
@@ -585,11 +590,16 @@ note_progress(struct session *session, int64_t now_ms)
 
 /* Return true if the favoured client must not hold up the waiters any longer.
  * If too many silent ones follow each other, the pressure becomes urgent, and
- * the next must wait until one is closed. */
+ * the next must wait until one is closed. An op can wait long, as for a quorum.
+ */
 static bool
 wastes_favour(const struct budget *budget, const struct session *session)
 {
+    enum { OP_TICKS = 3 };
+
     return (session->client.flags & CLIENT_WAITING) || session->is_paused ||
+           (session->client.ops != NULL && session->out.used == 0 &&
+            budget->favoured_ticks > OP_TICKS) ||
            session->footprint.idle_ticks >
                (budget->pressure <= TIGHT ? 1 : STUCK_TICKS);
 }
@@ -616,6 +626,7 @@ tick(struct worker *worker)
             worker_wake(worker, session);
     }
     reclaim(worker, TIGHT);
+    budget->favoured_ticks++;
     if (budget->favoured != NULL && wastes_favour(budget, budget->favoured))
         budget->favoured = NULL;
 }

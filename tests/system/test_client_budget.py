@@ -105,9 +105,11 @@ def test_unread_replies_wait(cache, connect):
     assert max(map(peak, cache)) < LIMIT
 
 
-@pytest.mark.parametrize("read", [("LRANGE", "list", 0, -1), ("GET", "text")],
-                         ids=["list", "string"])
-def test_a_ring_makes_no_replies_beyond_the_budget(start_ring, connect, read):
+@pytest.mark.parametrize("reads", [
+    [("LRANGE", "list", 0, -1)], [("GET", "text")],
+    [("MULTI",), ("LRANGE", "list", 0, -1), ("EXEC",)]],
+    ids=["list", "string", "transaction"])
+def test_a_ring_makes_no_replies_beyond_the_budget(start_ring, connect, reads):
     """No container is full here, so only the budget holds the reads back."""
     ring = start_ring(3, "--maxmemory", "200mb", "--maxmemory-clients", "8mb")
     node = ring[0]
@@ -115,9 +117,11 @@ def test_a_ring_makes_no_replies_beyond_the_budget(start_ring, connect, read):
     node.call("SET", "text", VALUE)
     before = node.info()["used_memory_peak"]
     for client in connect([node], 100, receive_room=4096):
-        client.sock.sendall(command(*read) * 8)
+        client.sock.sendall(b"".join(command(*read) for read in reads) * 8)
     wait_for(lambda: total(ring, "evicted_clients") >= 20)
     assert node.info()["used_memory_peak"] - before < 32 * MIB
+    # A read that waits for its turn does not run again and again.
+    assert node.info()["keyspace_hits"] < 3 * 100 * 8
 
 
 def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect):

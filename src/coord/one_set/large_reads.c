@@ -98,8 +98,7 @@ has_turn(const struct coord *coord, const struct op *op)
 }
 
 bool
-large_reads_must_drop(const struct coord *coord, const struct op *op,
-                      size_t bytes)
+large_reads_must_drop(const struct coord *coord, struct op *op, size_t bytes)
 {
     struct client *client = op->asker.client;
 
@@ -107,6 +106,7 @@ large_reads_must_drop(const struct coord *coord, const struct op *op,
         has_turn(coord, op))
         return false;
     client->op_largest = max_u64(client->op_largest, bytes);
+    op->was_dropped = true;
     return true;
 }
 
@@ -127,7 +127,7 @@ large_reads_must_wait(struct coord *coord, struct op *op,
     if (op->serial == reads->reserved_serial) reads->reserved_until_ms = 0;
     if (!is_asker_full && is_budget_tight(coord, op) &&
         op->asker.client->op_largest >= BUFFER_BUDGET_FROM &&
-        may_be_large(coord, call) && !has_turn(coord, op))
+        (op->was_dropped || may_be_large(coord, call)) && !has_turn(coord, op))
         return true;
     if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
         !may_be_large(coord, call))

@@ -31,7 +31,7 @@ struct large_reads {
 bool large_reads_must_wait(struct coord *coord, struct op *op,
                            const struct cmd_call *call);
 /* Return true if a read must drop its reply of `bytes`, and try again later. */
-bool large_reads_must_drop(const struct coord *coord, const struct op *op,
+bool large_reads_must_drop(const struct coord *coord, struct op *op,
                            size_t bytes);
 /* Call it when a read has got its reply. */
 void large_reads_note(struct coord *coord, const struct op *op);

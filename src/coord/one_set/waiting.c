@@ -245,9 +245,13 @@ waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
     const struct sets_status *status = sets_status(ordered->sets);
     int64_t since_ms = status->disturbed_ms, waited_ms = status->wait_ends_ms;
     int64_t age_ms = op_age_ms(coord, op);
+    /* Slow readers ahead of it are no reason for NOQUORUM. */
+    bool is_in_line = op->asker.client != NULL && op->step == STEP_RETRY &&
+                      op->wait == WAIT_REPLY_SPACE;
 
     if (!has_asker(op) ||
-        age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms + status->wait_ms)
+        (!is_in_line &&
+         age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms + status->wait_ms))
         return 0;
     /* A request carries its deadline. With a distant one, it could be held up
      * in the network for the whole outage and still run. */

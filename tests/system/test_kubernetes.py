@@ -257,7 +257,7 @@ def test_a_cache_without_volumes_heals_itself(cluster):
     def heal(since):
         def serves():
             try:
-                return client.set("page", "new")
+                return client.set("probe", "new")
             except redis.RedisError:
                 return False
 

@@ -3,6 +3,7 @@
 #include "coord/op.h"
 #include "coord/state.h"
 #include "redis/command/buffer_budget.h"
+#include "redis/command/txn/packed.h"
 #include "storage/store/eviction/overhead.h"
 #include "storage/store/large_values.h"
 
@@ -15,14 +16,18 @@ enum {
 struct large_reply {
     uint64_t op_id;
     int64_t made_ms;
+    size_t expected; /* from another node */
 };
 
 void
 large_reads_note(struct coord *coord, const struct op *op)
 {
-    struct large_reply reply = {op->id, coord_now(coord)};
+    struct large_reply reply = {op->id, coord_now(coord), 0};
 
-    if (LIKELY(op->reply.used < BUFFER_BUDGET_FROM)) return;
+    if (op->step == STEP_FORWARDED && op->asker.client != NULL)
+        reply.expected = op->asker.client->op_largest;
+    if (LIKELY(max_u64(op->reply.used, reply.expected) < BUFFER_BUDGET_FROM))
+        return;
     store_note_transfer(coord->store, 0);
     buf_must_add(&coord->ordered.large_reads.replies, &reply, sizeof(reply));
 }
@@ -41,7 +46,7 @@ count_replies(struct coord *coord, struct buf *list)
         if (op == NULL || coord_now(coord) - replies[i].made_ms >
                               (op->step == STEP_DONE ? 0 : OVERDUE_MS))
             continue;
-        bytes += op->reply.used;
+        bytes += max_u64(op->reply.used, replies[i].expected);
         replies[kept++] = replies[i];
     }
     list->used = kept * sizeof(*replies);
@@ -56,7 +61,9 @@ reaches(const struct coord *coord, const struct cmd_call *call, size_t least,
     const struct store_key *keys = cmd_located_keys(call, &count);
     size_t bytes = 0;
 
-    if (call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) return false;
+    if ((call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) &&
+        call->spec->run != packed_run)
+        return false;
     for (uint32_t i = 0; i < count && bytes < least; i++)
         bytes += large_values_peek(coord->store, &keys[i], any_type, if_locked);
     return bytes >= least;
@@ -72,9 +79,11 @@ large_reads_reach(const struct coord *coord, const struct cmd_call *call,
 /* A slot is locked just when another worker copies its large value. If such a
  * read passed, two workers would let each other run all their waiting reads. */
 static bool
-may_be_large(const struct coord *coord, const struct cmd_call *call)
+may_be_large(const struct coord *coord, const struct op *op,
+             const struct cmd_call *call)
 {
-    return reaches(coord, call, BUFFER_BUDGET_FROM, true, BUFFER_BUDGET_FROM);
+    return op->was_dropped ||
+           reaches(coord, call, BUFFER_BUDGET_FROM, true, BUFFER_BUDGET_FROM);
 }
 
 static bool
@@ -102,9 +111,11 @@ large_reads_must_drop(const struct coord *coord, struct op *op, size_t bytes)
 {
     struct client *client = op->asker.client;
 
-    if (bytes < BUFFER_BUDGET_FROM || !is_budget_tight(coord, op) ||
-        has_turn(coord, op))
-        return false;
+    if (bytes < BUFFER_BUDGET_FROM || !is_budget_tight(coord, op)) return false;
+    /* A fetch can outlast the turn in which it began, so it is repeated once.
+     */
+    if (op->step == STEP_FORWARDED && op->was_dropped) return false;
+    if (!is_client_full(coord, op) && has_turn(coord, op)) return false;
     client->op_largest = max_u64(client->op_largest, bytes);
     op->was_dropped = true;
     return true;
@@ -127,10 +138,10 @@ large_reads_must_wait(struct coord *coord, struct op *op,
     if (op->serial == reads->reserved_serial) reads->reserved_until_ms = 0;
     if (!is_asker_full && is_budget_tight(coord, op) &&
         op->asker.client->op_largest >= BUFFER_BUDGET_FROM &&
-        (op->was_dropped || may_be_large(coord, call)) && !has_turn(coord, op))
+        may_be_large(coord, op, call) && !has_turn(coord, op))
         return true;
     if (LIKELY(!is_asker_full && !is_spent && !is_behind) ||
-        !may_be_large(coord, call))
+        !may_be_large(coord, op, call))
         return false;
     if (!is_asker_full && !is_behind) {
         reads->reserved_serial = op->serial;

@@ -8,7 +8,9 @@
  *
  * The reply may then wait for its client. So while the clients' budget is tight
  * (node/client_budget.h), it is kept only if that client has its turn. Only the
- * real size decides that, until the client has had a large reply.
+ * real size decides that, until the client has had a large reply. A node
+ * without a copy learns the size from the reply, and fetches a dropped one
+ * again.
  */
 #ifndef COORD_ONE_SET_LARGE_READS_H
 #define COORD_ONE_SET_LARGE_READS_H
@@ -33,7 +35,8 @@ bool large_reads_must_wait(struct coord *coord, struct op *op,
 /* Return true if a read must drop its reply of `bytes`, and try again later. */
 bool large_reads_must_drop(const struct coord *coord, struct op *op,
                            size_t bytes);
-/* Call it when a read has got its reply. */
+/* Call it when a read has got its reply, or a dropped one has been forwarded.
+ */
 void large_reads_note(struct coord *coord, const struct op *op);
 /* Return true if the strings that a located call reads have so many bytes. */
 bool large_reads_reach(const struct coord *coord, const struct cmd_call *call,

@@ -202,7 +202,9 @@ run_read(struct coord *coord, struct op *op, struct cmd_call *call)
         return outcome_wait(op, WAIT_OWNERSHIP);
     if (!is_guest(op))
         route.primary = set_scope_reader(coord, op, call, &route);
-    return pass_on(coord, op, call, &route);
+    outcome = pass_on(coord, op, call, &route);
+    if (UNLIKELY(op->was_dropped)) large_reads_note(coord, op);
+    return outcome;
 }
 
 /* Each slot has its own stand-ins, and a reply names only one holder. A command

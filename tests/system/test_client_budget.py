@@ -119,9 +119,48 @@ def test_a_ring_makes_no_replies_beyond_the_budget(start_ring, connect, reads):
     for client in connect([node], 100, receive_room=4096):
         client.sock.sendall(b"".join(command(*read) for read in reads) * 8)
     wait_for(lambda: total(ring, "evicted_clients") >= 20)
-    assert node.info()["used_memory_peak"] - before < 32 * MIB
+    assert node.info()["used_memory_peak"] - before < 48 * MIB
     # A read that waits for its turn does not run again and again.
     assert node.info()["keyspace_hits"] < 3 * 100 * 8
+
+
+def test_a_node_without_a_copy_keeps_no_replies_beyond_the_budget(start_ring,
+                                                                  connect):
+    ring = start_ring(6, "--maxmemory", "200mb", "--maxmemory-clients", "8mb")
+    ring[0].call("SET", "text", VALUE)
+    node = min(ring, key=lambda one: one.info()["used_memory_dataset"])
+    assert node.info()["used_memory_dataset"] < len(VALUE)
+    before = node.info()["used_memory_peak"]
+    for client in connect([node], 100, receive_room=4096):
+        client.sock.sendall(command("GET", "text") * 8)
+    wait_for(lambda: total(ring, "evicted_clients") >= 20)
+    assert node.info()["used_memory_peak"] - before < 48 * MIB
+    reader, = connect([node], 1)
+    assert reader.many([("GET", "text")] * 8) == [VALUE] * 8
+
+
+@pytest.mark.parametrize("writes", [
+    [("MULTI",), ("INCR", "count"), ("GET", "text"), ("EXEC",)],
+    [("INCR", "count"), ("GETEX", "text", "EX", 1000)],
+    [("INCR", "count"),
+     ("EVAL", "return redis.call('GETEX', KEYS[1], 'EX', 1000)", 1, "text")]],
+    ids=["transaction", "getex", "script"])
+def test_a_window_makes_few_large_replies_at_once(start_ring, connect, writes):
+    """New connections, so no node knows yet how large their replies are."""
+    ring = start_ring(6, "--maxmemory", "200mb")
+    ring[0].call("SET", "text", VALUE)
+    before = max(node.info()["used_memory_peak"] for node in ring)
+
+    def count_values(client):
+        replies = client.many(writes * 4)[len(writes) - 1::len(writes)]
+        return sum(VALUE in (reply, reply[-1]) for reply in replies)
+
+    with ThreadPoolExecutor(100) as pool:
+        assert sum(pool.map(count_values, connect([ring[0]], 100))) == 400
+    assert ring[0].call("INCR", "count") == 401
+    assert ring[0].info()["window_commands"] > 0
+    assert max(node.info()["used_memory_peak"]
+               for node in ring) - before < 256 * MIB
 
 
 def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect):

@@ -256,7 +256,7 @@ window_answers_choose(struct coord *coord, struct window *window)
         if (LIKELY(member->fate == HOLD_HELD)) continue;
         if (member->is_chosen) {
             answer_failed(&tally, window, member);
-        } else if (member->fate == HOLD_LATER || member->item->kind.set == 0 ||
+        } else if (member->fate <= HOLD_FULL || member->item->kind.set == 0 ||
                    (member->fate == HOLD_LOCKED && member->item->is_bundled)) {
             window->release_ms = coord_now(coord) + REST_MS;
         }
@@ -279,10 +279,13 @@ judge_return(struct coord *coord, const struct window_member *member)
 {
     struct queue_item *item = member->item;
     int64_t age_ms = coord_wall(coord) - (int64_t)(item->began_us / 1000);
+    /* Only its own parts were before it, so no window would take it. */
+    bool is_too_large = member->fate == HOLD_FULL && member->first_part == 0;
 
     item->was_returned = true;
     if (member->fate == HOLD_LOCKED) item->conflicts++;
-    if (member->fate != HOLD_ALONE && item->conflicts < conflicts_max(item) &&
+    if (!is_too_large && member->fate != HOLD_ALONE &&
+        item->conflicts < conflicts_max(item) &&
         age_ms < TIMEOUTS_MAX * coord->timeout_ms)
         return;
     if (item->is_bundled) {

@@ -47,6 +47,7 @@ enum hold_fate {
     HOLD_FAILED,  /* it has an error for its reply */
     HOLD_CHANGED, /* a watched key has changed */
     HOLD_LATER,   /* the set takes it in a later window */
+    HOLD_FULL,    /* the same, because the commands before it need too much */
     HOLD_LOCKED,  /* another mechanism has one of its keys */
     HOLD_ALONE,   /* only a request of its own can go on */
 };

@@ -17,6 +17,7 @@
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
 #include "redis/command/attempt.h"
+#include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -31,6 +32,7 @@ enum {
     LEDGER_BYTES_MAX = 256 << 20,
     EARLY_BYTES_MIN = 1024,   /* a smaller value is simply logged */
     READ_BYTES_MAX = 4 << 20, /* then further reads wait for another window */
+    RETURNED_BUDGETS = 8,
     GROWTH_BYTES_MAX = 1 << 20,
     SCRIPT_BYTES_MAX = 1 << 20, /* of its keys; it could not be handed over */
 };
@@ -42,6 +44,7 @@ struct holding {
     struct piece_command *commands;
     uint32_t count;
     size_t growth;          /* of strings, by the commands so far */
+    size_t returned;        /* the values that its writes so far may return */
     uint8_t forbidden;      /* the effects that any of its commands forbids */
     struct key_set written; /* so far, with such an effect */
 };
@@ -65,18 +68,6 @@ takes_pieces(const struct local_set *local, const struct cmd_call *request,
 
 /* ---- Before the slots are locked ---- */
 
-static size_t
-value_bytes(const struct holding *holding, const struct piece_command *command)
-{
-    size_t bytes = 0;
-
-    for (uint32_t i = 0; i < command->key_count; i++)
-        bytes += large_values_peek(holding->call.store,
-                                   &holding->call.keys[command->first_key + i],
-                                   true, 0);
-    return bytes;
-}
-
 /* Return true if values are being read from disk. A piece that waited for them
  * later would hold up all that are ordered after it. */
 static NOINLINE bool
@@ -94,6 +85,20 @@ fetch_values(struct holding *holding)
                                command->key_count);
     }
     return must_wait;
+}
+
+/* ---- With the slots locked ---- */
+
+static size_t
+value_bytes(const struct holding *holding, const struct piece_command *command)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < command->key_count; i++)
+        bytes += large_values_measure(
+            holding->call.store, &holding->call.keys[command->first_key + i],
+            true);
+    return bytes;
 }
 
 /* Return the size to which a command may extend a string by an offset. */
@@ -122,8 +127,21 @@ reach_of(const struct holding *holding, const struct piece_command *command)
     return is_in_bits ? most / 8 : most;
 }
 
-/* Nothing is evicted while a piece runs, so it must not add much. A part's
- * command cannot be divided between windows. */
+/* A piece makes all of its replies at once. Most scripts return far less than
+ * their keys hold, so this limit is higher than that of reads. */
+static void
+limit_returned(struct holding *holding, struct piece_command *command,
+               size_t bytes)
+{
+    if (holding->returned <=
+        RETURNED_BUDGETS * buffer_budget_bytes(holding->call.env)) {
+        holding->returned += bytes;
+    } else {
+        command->fate = HOLD_FULL;
+    }
+}
+
+/* Nothing is evicted while a piece runs, so it must not add much. */
 static inline void
 limit_growth(struct holding *holding, struct piece_command *command)
 {
@@ -131,7 +149,7 @@ limit_growth(struct holding *holding, struct piece_command *command)
 
     if (reach == 0) return;
     if (holding->growth > GROWTH_BYTES_MAX) {
-        command->fate = command->flags & PIECE_PART ? HOLD_ALONE : HOLD_LATER;
+        command->fate = HOLD_FULL;
     } else {
         holding->growth +=
             reach - min_u64(reach, value_bytes(holding, command));
@@ -146,8 +164,17 @@ measure(struct holding *holding)
 
         if (command->spec == NULL) continue;
         if (command->spec->flags & CMD_NESTS) {
-            if (value_bytes(holding, command) > SCRIPT_BYTES_MAX)
+            size_t bytes = value_bytes(holding, command);
+
+            if (bytes > SCRIPT_BYTES_MAX) {
                 command->fate = HOLD_ALONE;
+            } else {
+                limit_returned(holding, command, bytes);
+            }
+        } else if ((command->spec->flags & (CMD_RENEWS | CMD_HEAD)) ==
+                       CMD_RENEWS &&
+                   command->spec->key_shape == CMD_KEYS_ONE) { /* GETEX */
+            limit_returned(holding, command, value_bytes(holding, command));
         } else if (command->spec->batching == CMD_BATCHING_LARGE &&
                    command->spec->key_shape == CMD_KEYS_ONE) {
             limit_growth(holding, command);
@@ -157,8 +184,6 @@ measure(struct holding *holding)
         }
     }
 }
-
-/* ---- With the slots locked ---- */
 
 static bool
 has_changed(const struct cmd_call *one)
@@ -225,7 +250,6 @@ read_early(struct cmd_call *one, uint32_t position, struct buf *early)
     reply->is_broken = false;
 }
 
-/* The parts of one command need one window, so the limit spares them. */
 static void
 screen_in_store(struct holding *holding)
 {
@@ -243,8 +267,8 @@ screen_in_store(struct holding *holding)
         holding->forbidden |= command->access.forbids;
         command->fate = (uint8_t)judge_in_store(holding, &one);
         if (command->fate != HOLD_HELD || !command->is_large) continue;
-        if (early->used > READ_BYTES_MAX && !(command->flags & PIECE_PART)) {
-            command->fate = HOLD_LATER;
+        if (early->used > READ_BYTES_MAX) {
+            command->fate = HOLD_FULL;
         } else {
             read_early(&one, command->position, early);
         }
@@ -400,8 +424,8 @@ hold_execute(struct execution *exec, const struct cmd_call *request,
         execution_end(exec->sets);
         return;
     }
-    measure(&holding);
     key_locks_take(call);
+    measure(&holding);
     cmd_clock_update(call);
     coord->windows.early.used = 0;
     screen_in_store(&holding);

@@ -62,18 +62,25 @@ large_values_receive(struct large_offer *offer, struct bytes part)
 }
 
 size_t
+large_values_measure(struct store *store, const struct store_key *key,
+                     bool any_type)
+{
+    struct place place = lookup_key(store, key).place;
+
+    if (place.bucket == NULL) return 0;
+    if (object_type(place_object(place)) == TYPE_STRING)
+        return codec_plain_bytes(place_object(place));
+    return any_type ? object_total_bytes(place_object(place)) : 0;
+}
+
+size_t
 large_values_peek(struct store *store, const struct store_key *key,
                   bool any_type, size_t if_locked)
 {
-    struct place place;
-    size_t size = 0;
+    size_t size;
 
     if (!store_try_lock_lazily(store, key->slot)) return if_locked;
-    place = lookup_key(store, key).place;
-    if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
-        size = codec_plain_bytes(place_object(place));
-    else if (place.bucket != NULL && any_type)
-        size = object_total_bytes(place_object(place));
+    size = large_values_measure(store, key, any_type);
     store_unlock(store, key->slot);
     return size;
 }

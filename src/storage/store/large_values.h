@@ -36,9 +36,11 @@ bool large_values_offer(struct store *store, size_t key_size, size_t size,
  * without an object gets no checksum. */
 void large_values_receive(struct large_offer *offer, struct bytes part);
 
-/* Estimate the length of the key's string. Return 0 if there is none in memory,
- * and `if_locked` if its slot is locked. With `any_type`, a collection counts
- * too. */
+/* Estimate the length of the key's string, or return 0 if there is none in
+ * memory. With `any_type`, a collection counts too. The slot is locked. */
+size_t large_values_measure(struct store *store, const struct store_key *key,
+                            bool any_type);
+/* The same without the slot's lock. Return `if_locked` if another has it. */
 size_t large_values_peek(struct store *store, const struct store_key *key,
                          bool any_type, size_t if_locked);
 /* Guess whether the key has a string that can be pinned. */

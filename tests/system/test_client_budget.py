@@ -139,6 +139,7 @@ def test_a_node_without_a_copy_keeps_no_replies_beyond_the_budget(start_ring,
     assert reader.many([("GET", "text")] * 8) == [VALUE] * 8
 
 
+@pytest.mark.alone  # it logs gigabytes
 @pytest.mark.parametrize("writes", [
     [("MULTI",), ("INCR", "count"), ("GET", "text"), ("EXEC",)],
     [("INCR", "count"), ("GETEX", "text", "EX", 1000)],
@@ -161,6 +162,18 @@ def test_a_window_makes_few_large_replies_at_once(start_ring, connect, writes):
     assert ring[0].info()["window_commands"] > 0
     assert max(node.info()["used_memory_peak"]
                for node in ring) - before < 256 * MIB
+
+
+def test_a_transaction_that_fits_no_window_leaves_them(start_ring, connect):
+    ring = start_ring(6)
+    client, = connect(ring, 1)
+    client("SET", "text", VALUE)
+    counts = [("INCR", f"count{i}") for i in range(20)]
+    replies = client.many([*counts, ("MULTI",), *counts, *[("GET", "text")] * 8,
+                           ("EXEC",)])
+    assert replies[-1] == [":2"] * 20 + [VALUE] * 8
+    assert ring[0].info()["window_fallbacks"] == 1
+    assert ring[0].info()["windows"] < 10
 
 
 def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect):

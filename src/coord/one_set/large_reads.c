@@ -32,9 +32,10 @@ large_reads_note(struct coord *coord, const struct op *op)
     buf_must_add(&coord->ordered.large_reads.replies, &reply, sizeof(reply));
 }
 
-/* Drop the replies that have left, or that wait only for their client. */
+/* Drop the replies that have left, or that wait only for their client. Expected
+ * ones must not hold up a peer, which may be the one that owes them. */
 static uint64_t
-count_replies(struct coord *coord, struct buf *list)
+count_replies(struct coord *coord, struct buf *list, bool is_for_peer)
 {
     struct large_reply *replies = (void *)list->data;
     uint64_t bytes = 0;
@@ -46,7 +47,7 @@ count_replies(struct coord *coord, struct buf *list)
         if (op == NULL || coord_now(coord) - replies[i].made_ms >
                               (op->step == STEP_DONE ? 0 : OVERDUE_MS))
             continue;
-        bytes += max_u64(op->reply.used, replies[i].expected);
+        bytes += max_u64(op->reply.used, is_for_peer ? 0 : replies[i].expected);
         replies[kept++] = replies[i];
     }
     list->used = kept * sizeof(*replies);
@@ -112,8 +113,7 @@ large_reads_must_drop(const struct coord *coord, struct op *op, size_t bytes)
     struct client *client = op->asker.client;
 
     if (bytes < BUFFER_BUDGET_FROM || !is_budget_tight(coord, op)) return false;
-    /* A fetch can outlast the turn in which it began, so it is repeated once.
-     */
+    /* A fetch can outlast its turn, so a second one is always kept. */
     if (op->step == STEP_FORWARDED && op->was_dropped) return false;
     if (!is_client_full(coord, op) && has_turn(coord, op)) return false;
     client->op_largest = max_u64(client->op_largest, bytes);
@@ -130,8 +130,9 @@ large_reads_must_wait(struct coord *coord, struct op *op,
                              ? link_unsent(op->asker.link) > UNSENT_MAX
                              : is_client_full(coord, op);
     bool is_spent =
-        reads->replies.used > 0 && count_replies(coord, &reads->replies) >=
-                                       buffer_budget_bytes(coord->env);
+        reads->replies.used > 0 &&
+        count_replies(coord, &reads->replies, op->asker.link != NULL) >=
+            buffer_budget_bytes(coord->env);
     bool is_behind = coord_now(coord) < reads->reserved_until_ms &&
                      op->serial > reads->reserved_serial;
 

@@ -35,8 +35,7 @@ bool large_reads_must_wait(struct coord *coord, struct op *op,
 /* Return true if a read must drop its reply of `bytes`, and try again later. */
 bool large_reads_must_drop(const struct coord *coord, struct op *op,
                            size_t bytes);
-/* Call it when a read has got its reply, or a dropped one has been forwarded.
- */
+/* Call it when a read has got its reply, or is fetching a dropped one. */
 void large_reads_note(struct coord *coord, const struct op *op);
 /* Return true if the strings that a located call reads have so many bytes. */
 bool large_reads_reach(const struct coord *coord, const struct cmd_call *call,

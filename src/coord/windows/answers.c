@@ -109,6 +109,7 @@ take_verdicts(struct window *window, const struct window_piece *piece,
 {
     uint32_t count;
     const uint32_t *parts = window_parts_of(piece, &count);
+    bool is_full = false;
 
     while (!wire_is_done(in)) {
         uint64_t position = wire_varint(in);
@@ -128,6 +129,12 @@ take_verdicts(struct window *window, const struct window_piece *piece,
         }
         if (fate == HOLD_FAILED)
             replies_of(window)[member->first_part] = wire_bytes(in);
+        if (fate == HOLD_FULL && !is_full) {
+            is_full = true;
+            /* Its own parts may fill every window, so count a conflict. */
+            if (position > 0 && parts[position - 1] >= member->first_part)
+                fate = HOLD_LOCKED;
+        }
         member->fate = (uint8_t)max_u64(member->fate, fate);
     }
     return !in->is_bad;
@@ -279,13 +286,10 @@ judge_return(struct coord *coord, const struct window_member *member)
 {
     struct queue_item *item = member->item;
     int64_t age_ms = coord_wall(coord) - (int64_t)(item->began_us / 1000);
-    /* Only its own parts were before it, so no window would take it. */
-    bool is_too_large = member->fate == HOLD_FULL && member->first_part == 0;
 
     item->was_returned = true;
     if (member->fate == HOLD_LOCKED) item->conflicts++;
-    if (!is_too_large && member->fate != HOLD_ALONE &&
-        item->conflicts < conflicts_max(item) &&
+    if (member->fate != HOLD_ALONE && item->conflicts < conflicts_max(item) &&
         age_ms < TIMEOUTS_MAX * coord->timeout_ms)
         return;
     if (item->is_bundled) {

@@ -17,7 +17,6 @@
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
 #include "redis/command/attempt.h"
-#include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -32,7 +31,7 @@ enum {
     LEDGER_BYTES_MAX = 256 << 20,
     EARLY_BYTES_MIN = 1024,   /* a smaller value is simply logged */
     READ_BYTES_MAX = 4 << 20, /* then further reads wait for another window */
-    RETURNED_BUDGETS = 8,
+    SCRIPT_SHARE = 8, /* most scripts return far less than their keys hold */
     GROWTH_BYTES_MAX = 1 << 20,
     SCRIPT_BYTES_MAX = 1 << 20, /* of its keys; it could not be handed over */
 };
@@ -127,14 +126,12 @@ reach_of(const struct holding *holding, const struct piece_command *command)
     return is_in_bits ? most / 8 : most;
 }
 
-/* A piece makes all of its replies at once. Most scripts return far less than
- * their keys hold, so this limit is higher than that of reads. */
+/* A piece makes all of its replies at once. */
 static void
 limit_returned(struct holding *holding, struct piece_command *command,
                size_t bytes)
 {
-    if (holding->returned <=
-        RETURNED_BUDGETS * buffer_budget_bytes(holding->call.env)) {
+    if (holding->returned <= READ_BYTES_MAX) {
         holding->returned += bytes;
     } else {
         command->fate = HOLD_FULL;
@@ -169,7 +166,7 @@ measure(struct holding *holding)
             if (bytes > SCRIPT_BYTES_MAX) {
                 command->fate = HOLD_ALONE;
             } else {
-                limit_returned(holding, command, bytes);
+                limit_returned(holding, command, bytes / SCRIPT_SHARE);
             }
         } else if ((command->spec->flags & (CMD_RENEWS | CMD_HEAD)) ==
                        CMD_RENEWS &&

@@ -192,6 +192,7 @@ def test_searches_are_whole_after_a_freeze_and_a_crash(start_ring):
 
 
 @pytest.mark.full
+@pytest.mark.alone  # a starved writer does not keep the cache full
 def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
     ring = start_ring(4, "--maxmemory", MAXMEMORY, "--replicas", 3,
                       "--maxmemory-policy", "allkeys-lru", "--io-threads", 1)

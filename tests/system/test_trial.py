@@ -72,7 +72,7 @@ def failed_trial(tmp_path, options):
 @pytest.mark.full
 def test_a_ring_that_loses_keys_fails(tmp_path):
     assert "of the keys were kept" in failed_trial(
-        tmp_path, "--maxmemory 32mb --eviction-policy-database 1 allkeys-lru")
+        tmp_path, "--maxmemory 40mb --eviction-policy-database 1 allkeys-lru")
     assert "evicted_keys" in next(tmp_path.glob("*/node0.state")).read_text()
 
 

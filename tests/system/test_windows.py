@@ -374,10 +374,10 @@ def test_a_transaction_that_finds_a_set_full_gets_one_error(start_six):
     client = connect(ring[0])
     client("SET", far, "v" * 2000)
     for number in range(60):
-        client("SET", f"{{{far}}}{number}", os.urandom(500_000))
+        client("SET", f"{far}{number}", os.urandom(500_000))
     errors = []
     for _ in range(6):
-        *commands, last = multi(("GET", far), ("SET", f"{{{far}}}q", 1),
+        *commands, last = multi(("GET", far), ("SET", f"{far}q", 1),
                                 ("SET", near, 1))
         client.many(commands)
         for node in ring[1:]:
@@ -386,7 +386,7 @@ def test_a_transaction_that_finds_a_set_full_gets_one_error(start_six):
         assert client("PING") == "+PONG"
         for node in ring:
             node.here("CONFIG", "SET", "maxmemory", "200mb")
-        wait_for(lambda: client("SET", f"{{{far}}}q", 1) == OK, "free memory")
+        wait_for(lambda: client("SET", f"{far}q", 1) == OK, "free memory")
     assert errors and all("OOM" in error for error in errors)
 
 

@@ -72,6 +72,7 @@ def test_stuck_subscribers_are_closed(cache, connect):
 
 
 @SIZES
+@pytest.mark.alone  # the first client's reply may be the last one
 def test_many_large_requests_all_finish(cache, connect):
     clients = connect(cache, 300)
     request = command("HSET", "hash", "field", VALUE)

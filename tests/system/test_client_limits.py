@@ -102,7 +102,8 @@ def test_pipeline_that_fills_both_buffers(start_ring, size):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
+@pytest.mark.parametrize("size", [
+    1, pytest.param(4, marks=[pytest.mark.full, pytest.mark.alone])])
 def test_the_defaults_allow_large_requests_and_replies(start_ring, size):
     client = start_ring(size)[0].client()
     events = ["e" * 1_000_000] * 110

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from harness import run
+from harness import run, wait_for
 
 MIB = 1 << 20
 
@@ -32,8 +32,12 @@ def take_space(node, size):
 
 def leave_free(node, size):
     """Make another program's file leave at most so many bytes of the disk."""
-    disk = os.statvfs(node.dir)
-    take_space(node, disk.f_bavail * disk.f_frsize - size)
+    def take_the_rest():
+        disk = os.statvfs(node.dir)
+        take_space(node, disk.f_bavail * disk.f_frsize - size)
+        return True
+
+    wait_for(take_the_rest, errors=OSError)  # the node may take some first
 
 
 def status_text(node):

@@ -123,7 +123,8 @@ class Sweep:
         self.round += 1
         lines = {**self.base[node], **edits, "hz": self.round}
         node.dir.with_suffix(".conf").write_text(
-            "".join(f"{name} {value}\n" for name, value in lines.items()))
+            "".join("{} {}\n".format(name, str(value) or '""')
+                    for name, value in lines.items()))
         return lines
 
     def call(self, node, *command):

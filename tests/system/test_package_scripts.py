@@ -59,11 +59,15 @@ def packages(tmp_path_factory):
     if run("git", "archive", "-o", folder / "previous.tar", LATEST, *SOURCES,
            cwd=TOP).returncode != 0:
         pytest.skip(f"needs commit {LATEST}")
-    check("tar", "cf", folder / "this.tar", *SOURCES, cwd=TOP)
+    check("tar", "cf", folder / "this.tar", *SOURCES, "utils/no-run-path",
+          cwd=TOP)
     shutil.copy(folder / "this.tar", folder / "next.tar")
     for version, name in enumerate(["previous", "this", "next"]):
         shutil.unpack_archive(folder / f"{name}.tar", folder / name)
         (folder / name / "Makefile").write_text(MAKEFILE)
+        (folder / name / "src").mkdir()
+        for program in "kula-server", "kula-ctl":  # inspected, but not packed
+            (folder / name / "src" / program).symlink_to(shutil.which("true"))
         with (folder / name / "utils/kula.conf").open("a") as sample:
             sample.write(f"# The sample of {name}.\n")
         check("utils/debian/build", version, cwd=folder / name)

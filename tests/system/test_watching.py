@@ -164,7 +164,8 @@ def is_primary(node):
 
 def sweep_commands(node, cases):
     errors = {}
-    for view in "node", "ring":
+    # Each connection has another worker, and so other links to the peers.
+    for view in "node", *["ring"] * WORKERS:
         with resp.Client(node.connect()) as plain, resp.Client(resp.connect(
                 (node.host, node.cluster_port), TIMEOUT)) as cluster:
             assert plain("KULA.VIEW", view) == "+OK"

@@ -573,16 +573,17 @@ static void
 on_question(struct worker *worker, const struct head *head, struct bytes body)
 {
     struct buf letter = {0};
-    bool is_answered = true;
 
     put_head(worker, &letter, head->id, head->topic);
-    if (head->topic == TOPIC_COMMAND) {
-        is_answered = part_answer(worker, head->from, body, &letter);
-    } else {
+    if (head->topic != TOPIC_COMMAND) {
         answer(worker, head->topic, body, &letter);
+        if (head->id != 0)
+            (void)mail_send(worker, head->from, MAIL_ANSWER,
+                            buf_bytes(&letter));
+    } else if (part_answer(worker, head->from, body, &letter) &&
+               head->id != 0) {
+        mail_answer_directly(worker, head->from, buf_bytes(&letter));
     }
-    if (is_answered && head->id != 0)
-        (void)mail_send(worker, head->from, MAIL_ANSWER, buf_bytes(&letter));
     buf_deinit(&letter);
 }
 

@@ -12,7 +12,8 @@ enum { HEAD_BYTES_MAX = 2 + 10, BAG_BYTES_MAX = 64 << 20 };
 /* One worker's letters to the workers of its own node. */
 struct mailbag {
     struct buf letters[64];
-    uint64_t filled; /* a bit per worker */
+    uint64_t filled;     /* a bit per worker */
+    struct link *source; /* of the letters that are being read, or NULL */
 };
 
 static struct mailbag *
@@ -70,12 +71,23 @@ usable_link(struct worker *worker, uint32_t node, size_t backlog_max)
                : NULL;
 }
 
+static void
+send_on(struct worker *worker, struct link *link, uint8_t to,
+        enum mail_kind kind, struct bytes payload)
+{
+    size_t place = link_begin(link, &(struct frame){.type = FRAME_MAIL},
+                              worker_env(worker)->wall_ms);
+
+    put_letter(&link->out, to, kind, payload);
+    link_end(link, place, false, worker_env(worker)->now_ms);
+    bus_wake(worker, link);
+}
+
 bool
 mail_send(struct worker *worker, struct mail_address to, enum mail_kind kind,
           struct bytes payload)
 {
     struct link *link;
-    size_t place;
 
     if (to.node == mail_own_node(worker))
         return send_here(worker, to.worker, kind, payload);
@@ -84,12 +96,28 @@ mail_send(struct worker *worker, struct mail_address to, enum mail_kind kind,
     link = usable_link(worker, to.node,
                        kind == MAIL_ANSWER ? LINK_OUT_HARD / 2 : LINK_OUT_SOFT);
     if (link == NULL) return false;
-    place = link_begin(link, &(struct frame){.type = FRAME_MAIL},
-                       worker_env(worker)->wall_ms);
-    put_letter(&link->out, to.worker, kind, payload);
-    link_end(link, place, false, worker_env(worker)->now_ms);
-    bus_wake(worker, link);
+    send_on(worker, link, to.worker, kind, payload);
     return true;
+}
+
+void
+mail_set_source(struct worker *worker, struct link *link)
+{
+    bag_of(worker)->source = link;
+}
+
+void
+mail_answer_directly(struct worker *worker, struct mail_address to,
+                     struct bytes payload)
+{
+    struct link *link = bag_of(worker)->source;
+
+    if (link != NULL && link->state == LINK_OPEN &&
+        link_unsent(link) - link->handed_over < LINK_OUT_HARD / 2) {
+        send_on(worker, link, to.worker, MAIL_ANSWER, payload);
+    } else {
+        (void)mail_send(worker, to, MAIL_ANSWER, payload);
+    }
 }
 
 void

@@ -40,6 +40,12 @@ uint16_t mail_own_node(const struct worker *worker);
  * no lock and delivers nothing, so it can be called under any lock. */
 bool mail_send(struct worker *worker, struct mail_address to,
                enum mail_kind kind, struct bytes payload);
+/* Name the link whose letters are about to be read, and NULL afterwards. */
+void mail_set_source(struct worker *worker, struct link *link);
+/* Answer the letter that is being read on its own link, so perhaps out of
+ * order. Any other link may end at a worker that runs a slow command. */
+void mail_answer_directly(struct worker *worker, struct mail_address to,
+                          struct bytes payload);
 /* Return true if mail_flush() has anything to do. */
 bool mail_is_waiting(const struct worker *worker);
 /* Post the letters to other workers. Move the worker's own to `own`. */

@@ -192,7 +192,6 @@ def test_searches_are_whole_after_a_freeze_and_a_crash(start_ring):
 
 
 @pytest.mark.full
-@pytest.mark.alone  # a starved writer does not keep the cache full
 def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
     ring = start_ring(4, "--maxmemory", MAXMEMORY, "--replicas", 3,
                       "--maxmemory-policy", "allkeys-lru", "--io-threads", 1)
@@ -201,6 +200,9 @@ def test_a_full_cache_stays_level_when_a_node_dies_and_one_joins(start_ring):
     cache = Cache(ring[0])
     while not all(node.info("stats")["evicted_keys"] for node in ring):
         cache.store(clients[0], 200)
+    # The buffers of a burst evict keys before the data alone fills memory.
+    for _ in range(150):
+        cache.store(clients[0], 5)
     events = [victim.kill, lambda: ring.add()[0].start(wait=False), None]
     periods, searches = [], 0
     for event in events:

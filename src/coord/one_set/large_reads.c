@@ -62,6 +62,7 @@ reaches(const struct coord *coord, const struct cmd_call *call, size_t least,
     const struct store_key *keys = cmd_located_keys(call, &count);
     size_t bytes = 0;
 
+    /* A packed MULTI is internal, but returns values to a client. */
     if ((call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) &&
         call->spec->run != packed_run)
         return false;

@@ -140,6 +140,38 @@ def test_a_node_without_a_copy_keeps_no_replies_beyond_the_budget(start_ring,
     assert reader.many([("GET", "text")] * 8) == [VALUE] * 8
 
 
+PARTS = [f"part{i}" for i in range(8)]
+
+
+@pytest.mark.alone  # on a busy machine, windows overlap more
+@pytest.mark.parametrize("commands, is_known", [
+    ([("MGET", *PARTS)] * 8, False),
+    ([("MGET", *PARTS)] * 8, True),
+    ([("MULTI",), *[("GET", key) for key in PARTS], ("EXEC",)] * 8, False),
+    ([one for key in PARTS * 8 for one in [("INCR", "n"), ("GET", key)]], False),
+    ([("GET", f"page{i % 8}") for i in range(300)], False)],
+    ids=["mget", "known", "transaction", "mixed", "pages"])
+def test_replies_from_several_sets_wait_for_the_budget(start_ring, connect,
+                                                       commands, is_known):
+    """A node learns from a connection's replies how large the next will be."""
+    ring = start_ring(6, "--maxmemory", "200mb", "--maxmemory-clients", "8mb")
+    node = ring[0]
+    for i, key in enumerate(PARTS):
+        node.call("MSET", key, VALUE[:110_000], f"page{i}", VALUE[:24_000])
+    clients = connect([node], 300, receive_room=4096)
+    for client in clients if is_known else []:
+        client(*commands[0])
+    before = node.info()["used_memory_peak"]
+    for client in clients:
+        client.sock.sendall(b"".join(command(*one) for one in commands))
+    wait_for(lambda: total(ring, "evicted_clients") >= 20)
+    assert node.info()["used_memory_peak"] - before < 256 * MIB  # of 2 GB
+    for client in clients:
+        client.sock.close()
+    reader, = connect([node], 1)
+    assert reader.many([("MGET", *PARTS)] * 4) == [[VALUE[:110_000]] * 8] * 4
+
+
 @pytest.mark.alone  # it logs gigabytes
 @pytest.mark.parametrize("writes", [
     [("MULTI",), ("INCR", "count"), ("GET", "text"), ("EXEC",)],
@@ -177,16 +209,25 @@ def test_a_transaction_that_fits_no_window_leaves_them(start_ring, connect):
     assert ring[0].info()["windows"] < 10
 
 
-def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect):
-    node = start_ring(3, "--maxmemory-clients", "10mb")[0]
+@pytest.mark.parametrize("size", [3, 6])
+def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect, size):
+    node = start_ring(size, "--maxmemory-clients", "10mb")[0]
     holder, *readers = connect([node], 9)
     holder("RPUSH", "list", VALUE)
+    for key in PARTS:
+        holder("SET", key, VALUE[:20_000])
     assert holder.many([("CLIENT", "NO-EVICT", "on"), ("MULTI",),
                         ("SET", "key", VALUE * 19)])[-1] == "+QUEUED"
     reads = [("LRANGE", "list", 0, -1), ("LLEN", "list")] * 4
     with ThreadPoolExecutor(len(readers)) as pool:
         for replies in pool.map(lambda reader: reader.many(reads), readers):
             assert replies == [[VALUE], ":1"] * 4
+        # The node keeps +QUEUED back for EXEC's reply, which must not wait for it.
+        for read, reply in [(reads[0], [VALUE]),
+                            (("MGET", *PARTS), [VALUE[:20_000]] * 8)] * 2:
+            commands = [("MULTI",), read, ("EXEC",)]
+            assert list(pool.map(Client.many, readers, [commands] * 8)) == [
+                ["+OK", "+QUEUED", [reply]]] * 8
     assert total([node], "client_budget_pauses") > 0
 
 

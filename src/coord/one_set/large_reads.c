@@ -94,11 +94,11 @@ is_budget_tight(const struct coord *coord, const struct op *op)
     return UNLIKELY(coord->env->limits.is_tight) && op->asker.client != NULL;
 }
 
-/* Another reply would only add to what its client has not read yet. */
 static bool
 is_client_full(const struct coord *coord, const struct op *op)
 {
-    return is_budget_tight(coord, op) && op->asker.client->out_used > 0;
+    return is_budget_tight(coord, op) &&
+           buffer_budget_is_unread(op->asker.client);
 }
 
 /* After false, the client is in line for the clients' budget. */

@@ -19,7 +19,6 @@
 enum {
     /* Of the expected replies of one series. A batch skips larger ones. */
     EXPECTED_BYTES_MAX = 1 << 20,
-    SMALL_REPLY = 16 * 1024, /* with larger ones, series go one at a time */
 };
 
 /* Keys are grouped by their set, or else by a holder's number. */
@@ -101,6 +100,12 @@ read_here(const struct sending *sending, struct cmd_call *call, uint32_t at)
     part->spent = op_stats_spent(call);
     part->reply =
         (struct series_span){(uint32_t)start, (uint32_t)(own.out.used - start)};
+    if (UNLIKELY(part->reply.size > SERIES_SMALL_REPLY) &&
+        !series_keeps_large(coord, series, part->reply.size)) {
+        series->data.used = start;
+        part->fate = SERIES_MISSING;
+        series->needs_survey = true;
+    }
     if (UNLIKELY(coord->env->outbox.used > events)) send_events(coord);
     return true;
 }
@@ -418,7 +423,9 @@ series_send_item(struct coord *coord, struct queue_item *item,
     coord->env->ticks = ticks_now();
     cmd_clock_update(&call);
     if (!is_open(coord, series, call.wall_ms) || series->item != NULL) {
-        if (series != NULL && sending.expected > SMALL_REPLY) return false;
+        /* With large replies, series go one at a time. */
+        if (series != NULL && sending.expected > SERIES_SMALL_REPLY)
+            return false;
         series = series_new(coord, item->queue, call.wall_ms);
     }
     sending.series = series;
@@ -427,7 +434,8 @@ series_send_item(struct coord *coord, struct queue_item *item,
                         quorum_allows_lease(coord, &call) &&
                         ((call.spec->flags & CMD_FAST) ||
                          coord->ordered.sets->config.workers == 1) &&
-                        sending.expected < SMALL_REPLY && item->failures == 0;
+                        sending.expected < SERIES_SMALL_REPLY &&
+                        item->failures == 0;
     sending.may_forward = read_send_takes(coord, &call, sending.expected);
     read = begin_read(series, &call, item);
     if (item->kind.set != 0) {

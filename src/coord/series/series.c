@@ -2,7 +2,7 @@
 
 #include "cluster/replication/host/read_leases.h"
 
-enum { SPARES_MAX = 256, BUFFER_KEPT = 16 * 1024 };
+enum { SPARES_MAX = 256, BUFFER_KEPT = 16 * 1024, LARGE_BYTES_MAX = 8 << 20 };
 
 struct series *
 series_new(struct coord *coord, struct client_queue *queue, int64_t wall_ms)
@@ -38,6 +38,7 @@ destroy(struct series *series)
 void
 series_free(struct coord *coord, struct series *series)
 {
+    coord->items.series_bytes -= series->large_bytes;
     if (coord->items.spare_series_count == SPARES_MAX ||
         series->data.room > BUFFER_KEPT || series->parts.room > BUFFER_KEPT) {
         destroy(series);
@@ -56,6 +57,20 @@ series_free_spares(struct coord *coord)
         destroy(series);
     }
     coord->items.spare_series_count = 0;
+}
+
+/* The clients' budget sees a reply only once its series has been judged. Even a
+ * dropped reply tells how large the connection's next ones may be. */
+bool
+series_keeps_large(struct coord *coord, struct series *series, size_t bytes)
+{
+    struct client *client = series->queue->client;
+
+    if (client != NULL) client->op_largest = max_u64(client->op_largest, bytes);
+    if (coord->items.series_bytes >= LARGE_BYTES_MAX) return false;
+    series->large_bytes += bytes;
+    coord->items.series_bytes += bytes;
+    return true;
 }
 
 /* All three only grow within one set, so different states have different sums.

@@ -10,7 +10,7 @@
 
 #include "coord/state.h"
 
-enum { SERIES_READS_MAX = 64 };
+enum { SERIES_READS_MAX = 64, SERIES_SMALL_REPLY = 16 * 1024 };
 
 enum series_fate {
     SERIES_ASKED,
@@ -62,6 +62,7 @@ struct series {
     bool
         needs_survey; /* unless each read has one part, which is local or old */
     size_t expected_bytes;
+    size_t large_bytes; /* its part of coord->items.series_bytes */
     struct series_read reads[SERIES_READS_MAX];
 };
 
@@ -96,6 +97,10 @@ series_keep(struct series *series, struct bytes bytes)
  * break in their leases. */
 uint64_t series_mark(const struct coord *coord, const struct cmd_call *call);
 
+/* Return true if the series may keep a reply above SERIES_SMALL_REPLY. */
+bool series_keeps_large(struct coord *coord, struct series *series,
+                        size_t bytes);
+
 /* A part that was asked has its answer. Without a reply, it is missing. */
 static inline void
 series_take(struct coord *coord, struct series *series,
@@ -105,7 +110,9 @@ series_take(struct coord *coord, struct series *series,
     enum { DATA_BYTES_MAX = 1 << 30 };
     struct queue_item *first;
 
-    if (reply.size == 0 || series->data.used + reply.size > DATA_BYTES_MAX) {
+    if (reply.size == 0 || series->data.used + reply.size > DATA_BYTES_MAX ||
+        (UNLIKELY(reply.size > SERIES_SMALL_REPLY) &&
+         !series_keeps_large(coord, series, reply.size))) {
         part->fate = SERIES_MISSING;
     } else {
         part->reply = series_keep(series, reply);

@@ -129,6 +129,7 @@ take_verdicts(struct window *window, const struct window_piece *piece,
         }
         if (fate == HOLD_FAILED)
             replies_of(window)[member->first_part] = wire_bytes(in);
+        member->item->is_bulky |= fate == HOLD_FULL;
         if (fate == HOLD_FULL && !is_full) {
             is_full = true;
             /* Its own parts may fill every window, so count a conflict. */
@@ -140,10 +141,20 @@ take_verdicts(struct window *window, const struct window_piece *piece,
     return !in->is_bad;
 }
 
+/* No budget has the early replies yet, so they must delay further windows. */
+static void
+note_held_bytes(struct coord *coord, struct window *window, size_t bytes)
+{
+    window->held_bytes += bytes;
+    if (window->held_bytes <= window->bytes) return;
+    coord->windows.sent_bytes += window->held_bytes - window->bytes;
+    window->bytes = window->held_bytes;
+}
+
 /* After an error, each command learns the cause from a request of its own. A
  * timeout may only be overload, which such requests would make worse. */
 static void
-take_hold(const struct coord *coord, struct window *window,
+take_hold(struct coord *coord, struct window *window,
           struct window_piece *piece, struct op *op)
 {
     struct wire_reader in;
@@ -152,6 +163,7 @@ take_hold(const struct coord *coord, struct window *window,
 
     take_buffer(&piece->held, op);
     reply = buf_bytes(&piece->held);
+    note_held_bytes(coord, window, reply.size);
     window->holds_asked--;
     piece->state = PIECE_HELD;
     if (!window_open_reply(reply, &in)) {

@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/reply_space.h"
 #include "coord/scatter/divide.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/windows/piece.h"
@@ -403,6 +404,8 @@ window_join(struct coord *coord, struct queue_item *item)
     buf_must_add(&window->members, &joining.member, sizeof(joining.member));
     window->bytes +=
         item->data.used + (item->is_write ? 0 : queue_item_expected(item));
+    if (reply_space_expects_much(item) && !coord->env->limits.is_tight)
+        window->expects_much = true;
     if (item->kind.quorum.mode > window->quorum.mode)
         window->quorum.mode = item->kind.quorum.mode;
     if (UNLIKELY(is_full(window))) {

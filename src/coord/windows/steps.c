@@ -171,7 +171,9 @@ send_holds(struct coord *coord, struct window *window)
 {
     size_t bytes =
         WINDOW_COUNT(window_part, window->parts) * sizeof(struct bytes);
-    bool has_orderer = name_window(coord, window);
+    /* If the budget has run out since its commands joined, they must wait. */
+    bool may_hold = name_window(coord, window) &&
+                    !(window->expects_much && coord->env->limits.is_tight);
     uint32_t count;
     struct window_piece *pieces = window_pieces(window, &count);
 
@@ -190,7 +192,7 @@ send_holds(struct coord *coord, struct window *window)
     for (uint32_t i = 0; i < count; i++) {
         struct window_piece *piece = &pieces[i];
 
-        if (!has_orderer || piece->set == 0 ||
+        if (!may_hold || piece->set == 0 ||
             !sequences_open(coord, piece->set, &piece->reserved, 0)) {
             piece->state = PIECE_ENDED;
             window_answers_refuse(window, piece, HOLD_LATER);

@@ -79,11 +79,13 @@ struct window {
     /* Once it is sent. */
     struct window_head head;
     uint64_t sent_us;
+    size_t held_bytes;  /* of the replies to HOLD; `bytes` grows with them */
     int64_t due_ms;     /* for its next step; 0: at once */
     int64_t slow_ms;    /* from then on, it goes on without slow sets */
     int64_t release_ms; /* its other members wait until then */
     uint32_t holds_asked, requests; /* unanswered */
     bool is_paced;                  /* it counts in windows.pacing */
+    bool expects_much; /* of commands that have not waited for reply space */
     bool is_ordered;
     bool has_lost_piece; /* a RUN has failed, so the order is still needed */
     bool is_in_doubt;    /* so its holds must stay */

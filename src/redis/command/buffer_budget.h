@@ -21,6 +21,17 @@ buffer_budget_bytes(const struct cmd_env *env)
     return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
 }
 
+/* Return true if a further reply would only add to what the client has not
+ * read. A few bytes do not count: a node keeps the replies before an EXEC's
+ * back, so that they share a packet. */
+static inline bool
+buffer_budget_is_unread(const struct client *client)
+{
+    enum { FEW_BYTES = 8 * 1024 };
+
+    return client->out_used > FEW_BYTES;
+}
+
 /* Return what a worker's clients hold: buffers, and queued commands. */
 static inline uint64_t
 buffer_budget_of_worker(const struct cmd_env *env)

@@ -148,7 +148,7 @@ PARTS = [f"part{i}" for i in range(8)]
     ([("MGET", *PARTS)] * 8, False),
     ([("MGET", *PARTS)] * 8, True),
     ([("MULTI",), *[("GET", key) for key in PARTS], ("EXEC",)] * 8, False),
-    ([one for key in PARTS * 8 for one in [("INCR", "n"), ("GET", key)]], False),
+    (sum(([("INCR", "n"), ("GET", key)] for key in PARTS * 8), []), False),
     ([("GET", f"page{i % 8}") for i in range(300)], False)],
     ids=["mget", "known", "transaction", "mixed", "pages"])
 def test_replies_from_several_sets_wait_for_the_budget(start_ring, connect,
@@ -210,7 +210,8 @@ def test_a_transaction_that_fits_no_window_leaves_them(start_ring, connect):
 
 
 @pytest.mark.parametrize("size", [3, 6])
-def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect, size):
+def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect,
+                                                        size):
     node = start_ring(size, "--maxmemory-clients", "10mb")[0]
     holder, *readers = connect([node], 9)
     holder("RPUSH", "list", VALUE)
@@ -222,7 +223,7 @@ def test_a_rings_readers_take_turns_at_a_used_up_budget(start_ring, connect, siz
     with ThreadPoolExecutor(len(readers)) as pool:
         for replies in pool.map(lambda reader: reader.many(reads), readers):
             assert replies == [[VALUE], ":1"] * 4
-        # The node keeps +QUEUED back for EXEC's reply, which must not wait for it.
+        # The node keeps +QUEUED back for EXEC, which must not wait for that.
         for read, reply in [(reads[0], [VALUE]),
                             (("MGET", *PARTS), [VALUE[:20_000]] * 8)] * 2:
             commands = [("MULTI",), read, ("EXEC",)]

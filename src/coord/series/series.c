@@ -1,8 +1,9 @@
 #include "coord/series/series.h"
 
 #include "cluster/replication/host/read_leases.h"
+#include "redis/command/buffer_budget.h"
 
-enum { SPARES_MAX = 256, BUFFER_KEPT = 16 * 1024, LARGE_BYTES_MAX = 8 << 20 };
+enum { SPARES_MAX = 256, BUFFER_KEPT = 16 * 1024 };
 
 struct series *
 series_new(struct coord *coord, struct client_queue *queue, int64_t wall_ms)
@@ -59,18 +60,19 @@ series_free_spares(struct coord *coord)
     coord->items.spare_series_count = 0;
 }
 
-/* The clients' budget sees a reply only once its series has been judged. Even a
- * dropped reply tells how large the connection's next ones may be. */
 bool
 series_keeps_large(struct coord *coord, struct series *series, size_t bytes)
 {
     struct client *client = series->queue->client;
 
+    if (coord->items.series_bytes < buffer_budget_unseen(coord->env)) {
+        series->large_bytes += bytes;
+        coord->items.series_bytes += bytes;
+        return true;
+    }
+    /* So that the read's next attempt is known to be large. */
     if (client != NULL) client->op_largest = max_u64(client->op_largest, bytes);
-    if (coord->items.series_bytes >= LARGE_BYTES_MAX) return false;
-    series->large_bytes += bytes;
-    coord->items.series_bytes += bytes;
-    return true;
+    return false;
 }
 
 /* All three only grow within one set, so different states have different sums.

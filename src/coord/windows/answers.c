@@ -141,16 +141,6 @@ take_verdicts(struct window *window, const struct window_piece *piece,
     return !in->is_bad;
 }
 
-/* No budget has the early replies yet, so they must delay further windows. */
-static void
-note_held_bytes(struct coord *coord, struct window *window, size_t bytes)
-{
-    window->held_bytes += bytes;
-    if (window->held_bytes <= window->bytes) return;
-    coord->windows.sent_bytes += window->held_bytes - window->bytes;
-    window->bytes = window->held_bytes;
-}
-
 /* After an error, each command learns the cause from a request of its own. A
  * timeout may only be overload, which such requests would make worse. */
 static void
@@ -163,7 +153,7 @@ take_hold(struct coord *coord, struct window *window,
 
     take_buffer(&piece->held, op);
     reply = buf_bytes(&piece->held);
-    note_held_bytes(coord, window, reply.size);
+    coord->windows.held_bytes += reply.size;
     window->holds_asked--;
     piece->state = PIECE_HELD;
     if (!window_open_reply(reply, &in)) {

@@ -23,6 +23,7 @@ struct windows {
     struct dlist unsent; /* those that still take commands */
     uint64_t serial;
     size_t sent_bytes; /* of the pieces that are under way */
+    size_t held_bytes; /* of their replies to HOLD */
     uint32_t pacing;   /* sent windows that a new one waits for */
     uint32_t favoured; /* pipelines: see window_note_held_read() */
     int64_t hold_us;   /* how long HOLD takes, on average */

@@ -9,6 +9,7 @@
 #include "coord/txn/participant.h"
 #include "coord/windows/answers.h"
 #include "coord/windows/request.h"
+#include "redis/command/buffer_budget.h"
 
 enum {
     /* A new window grows while this many are not yet ordered. That bounds the
@@ -35,6 +36,7 @@ free_window(struct coord *coord, struct window *window)
     for (uint32_t i = 0; i < count; i++) {
         buf_deinit(&pieces[i].commands);
         buf_deinit(&pieces[i].parts);
+        coord->windows.held_bytes -= pieces[i].held.used;
         buf_deinit(&pieces[i].held);
         buf_deinit(&pieces[i].ran);
     }
@@ -326,6 +328,7 @@ may_send(const struct coord *coord, const struct window *window)
     bool is_full = window->in_unsent.next == &window->in_unsent;
 
     return windows->sent_bytes < SENT_BYTES_MAX &&
+           windows->held_bytes < buffer_budget_unseen(coord->env) &&
            (windows->pacing < PACING_MAX || is_full || window->owner != 0);
 }
 

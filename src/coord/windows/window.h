@@ -79,7 +79,6 @@ struct window {
     /* Once it is sent. */
     struct window_head head;
     uint64_t sent_us;
-    size_t held_bytes;  /* of the replies to HOLD; `bytes` grows with them */
     int64_t due_ms;     /* for its next step; 0: at once */
     int64_t slow_ms;    /* from then on, it goes on without slow sets */
     int64_t release_ms; /* its other members wait until then */

@@ -21,6 +21,19 @@ buffer_budget_bytes(const struct cmd_env *env)
     return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
 }
 
+/* Return how many bytes of replies a worker's series, or its windows, may keep.
+ * The clients' budget sees those only once they reach a queue. */
+static inline uint64_t
+buffer_budget_unseen(const struct cmd_env *env)
+{
+    enum { SHARE = 8, LEAST = 8 << 20 };
+
+    if (env->limits.is_tight) return LEAST;
+    return max_u64(env->limits.clients_bytes / SHARE /
+                       max_u64(env->shared->worker_count, 1),
+                   LEAST);
+}
+
 /* Return true if a further reply would only add to what the client has not
  * read. A few bytes do not count: a node keeps the replies before an EXEC's
  * back, so that they share a packet. */

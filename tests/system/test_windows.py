@@ -339,6 +339,20 @@ def test_a_cache_evicts_for_a_pipeline_of_short_commands(start_six):
 
 
 @FULL
+@pytest.mark.parametrize("count", [3, 6])
+def test_a_cache_waits_when_copies_outrun_its_eviction(start_ring, count):
+    size = 2 << 20
+    ring = start_ring(count, "--save", "", "--maxmemory", "300mb",
+                      "--maxmemory-policy", "allkeys-lru")
+    ring[-1].here("CONFIG", "SET", "maxmemory", "60mb")
+    for batch, node in enumerate([ring[-1], ring[0]]):
+        replies = connect(node).many([
+            ("SETRANGE", f"{batch}:{number}", size - 1, "x")
+            for number in range(100)])
+        assert set(replies) == {f":{size}"}
+
+
+@FULL
 def test_a_pipeline_of_scripts_obeys_maxmemory(start_six):
     limit = 40 << 20
     ring = start_six("--save", "", "--maxmemory", limit,

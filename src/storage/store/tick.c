@@ -118,6 +118,10 @@ store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     while (store_step(store))
         ;
     store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
+    store->evictor.overshoot_ticks =
+        max_bytes == 0 || fits_overshoot(store, max_bytes, 0)
+            ? 0
+            : store->evictor.overshoot_ticks + 1;
     heap_age_released(store->heap);
     /* The walks below would reclaim every marked slot that they lock. */
     if (store_reclaim(store) && store_has_marked_slots(store)) return false;

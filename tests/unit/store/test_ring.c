@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "ring.h"
+#include "storage/store/eviction/pressure.h"
 #include "storage/store/overwrite.h"
 #include "storage/store/reclaim.h"
 #include "storage/store/shed.h"
@@ -635,7 +636,11 @@ evict_where_allowed(enum store_policy policy)
     allowed = 1000; /* slot 0 alone, and nothing is left there */
     for (i = 0; i < 20; i++)
         err = store_make_room(store, 1000, WALL);
-    cr_expect(err == ERR_MEMORY);
+    cr_expect(err == ERR_OK && store_awaits_evictions(store));
+    for (i = 0; i < 20; i++) /* no other primary evicts */
+        (void)store_tick(store, 0, 1, WALL);
+    cr_expect(store_make_room(store, 1000, WALL) == ERR_MEMORY);
+    cr_expect(not(store_awaits_evictions(store)));
     cr_expect(store_ok(store));
     store_free(store);
 }

@@ -19,6 +19,9 @@ struct store_pressure store_relieve(struct store *store, int64_t wall_ms);
  * up to an eighth above maxmemory; the caller must have short_bytes evicted.
  * The store defers by itself when its own slots have no candidates. */
 void store_defer_eviction(struct store *store, bool is_deferred);
+/* Return true if a write that adds data should wait: the store is beyond that
+ * eighth, and admits writes there only for 2 s, in which the others evict. */
+bool store_awaits_evictions(const struct store *store);
 /* Say whether other primaries match this node's evictions. If so, it evicts in
  * small steps while it is below maxmemory, and awaits theirs in between. */
 void store_share_eviction(struct store *store, bool is_shared);

@@ -72,14 +72,16 @@ session_of(struct client *client)
 
 /* ---- the total ---- */
 
-/* Measuring also returns the pages that growing buffers have left behind. */
+/* Measuring also returns the pages that growing buffers have left behind. They
+ * may fill their new room before the next look, so that must be free too. */
 static enum pressure
 pressure_of(const struct cmd_env *env, uint64_t total)
 {
     uint64_t most = env->limits.clients_bytes;
 
     if (total < most / 2) return EASY;
-    if (container_room(env, 0, most / 4) < most / 8) return CRITICAL;
+    if (container_room(env, 0, most / 4 + total / 2) < most / 8)
+        return CRITICAL;
     if (total < most) return EASY;
     return total - most < most / 2 ? TIGHT : URGENT;
 }

@@ -142,6 +142,15 @@ container_fits_request(const struct cmd_env *env, uint64_t bytes)
     return bytes <= margin + container_room(env, 0, bytes);
 }
 
+/* As in container_admit(), the promise comes first. */
+bool
+container_admit_move(struct cmd_env *env, uint64_t bytes)
+{
+    if (bytes <= CONTAINER_LARGE) return true;
+    env->promised_bytes = max_u64(env->promised_bytes, bytes);
+    return bytes <= container_room(env, 0, bytes);
+}
+
 /* A collection also records its change set. */
 uint64_t
 container_copies_of(const struct cmd_spec *spec)

@@ -52,6 +52,9 @@ bool container_fits_write(const struct cmd_env *env, uint64_t bytes,
 /* The same for a request that stores nothing, such as a read or a DEL. */
 bool container_fits_request(const struct cmd_env *env, uint64_t bytes);
 
+/* Return true if a buffer of `bytes` can grow, which may copy them. */
+bool container_admit_move(struct cmd_env *env, uint64_t bytes);
+
 /* Return how many copies a command makes of its arguments, beside its entry. */
 uint64_t container_copies_of(const struct cmd_spec *spec);
 /* Return true if a write that is about to run can allocate `more` bytes here,

@@ -1,5 +1,7 @@
 #include "coord/windows/format.h"
 
+#include "storage/version/stamp.h"
+
 void
 window_head_write(struct buf *out, const struct window_head *head)
 {
@@ -41,5 +43,5 @@ window_head_read(struct bytes bytes, struct window_head *head)
     head->reply_run = wire_varint(&in);
     head->reply_sequence = wire_varint(&in);
     return wire_is_done(&in) && step <= WINDOW_ASK && head->set != 0 &&
-           head->wall_ms >= 0;
+           head->wall_ms >= 0 && head->wall_ms < STAMP_WALL_MS_MAX;
 }

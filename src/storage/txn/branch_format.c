@@ -1,7 +1,6 @@
 #include "storage/txn/branch_format.h"
 
-/* Far beyond any clock, and safe to add to. */
-#define WALL_MS_MAX (INT64_C(1) << 44)
+#include "storage/version/stamp.h"
 
 enum { BEFORE_LIMITS = 1 + 3 * 8, PHASE_AND_SET = 1 + 8 }; /* bytes */
 
@@ -45,8 +44,8 @@ branch_read_head(struct bytes bytes, struct branch_head *head)
         head->phase = phase;
     }
     return !head->keys.is_bad && head->watch_ms > 0 &&
-           head->watch_ms < WALL_MS_MAX && head->transaction != 0 &&
-           head->wall_ms > 0 && head->wall_ms < WALL_MS_MAX;
+           head->watch_ms < STAMP_WALL_MS_MAX && head->transaction != 0 &&
+           head->wall_ms > 0 && head->wall_ms < STAMP_WALL_MS_MAX;
 }
 
 void

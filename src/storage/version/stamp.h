@@ -14,6 +14,9 @@
 #include "base/base.h"
 
 #define STAMP_EPOCH_MS INT64_C(1577836800000) /* 2020-01-01T00:00:00Z */
+/* In 2088. A peer's time must be earlier: records refuse stamps from 2089 on.
+ */
+#define STAMP_WALL_MS_MAX (STAMP_EPOCH_MS + (INT64_C(63) << 35))
 
 enum {
     STAMP_NODE_BITS = 12,

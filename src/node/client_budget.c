@@ -24,7 +24,7 @@ enum {
     STUCK_TICKS = 20,
     SILENT_TICKS = 10, /* of a sender, under urgent pressure */
     TIGHT_RECEIVE_BYTES = 4096,
-    PUSHED_SHARE = 2, /* of the budget; see gets_pushes() */
+    PUSHED_SHARE = 2, /* of the budget; see footprint_gets_pushes() */
     LOG_INTERVAL_S = 10,
 };
 
@@ -73,7 +73,7 @@ session_of(struct client *client)
 /* ---- the total ---- */
 
 /* Measuring also returns the pages that growing buffers have left behind. They
- * may fill their new room before the next look, so that must be free too. */
+ * may fill their new room before the next look, so this starts early. */
 static enum pressure
 pressure_of(const struct cmd_env *env, uint64_t total)
 {
@@ -187,15 +187,6 @@ blamed_bytes(const struct session *session)
                : 0;
 }
 
-/* Return true if other clients fill its output, so that no pause bounds it. The
- * output of a client with tracking is usually its own replies. */
-static bool
-gets_pushes(const struct session *session)
-{
-    return (session->client.flags & (CLIENT_SUBSCRIBED | CLIENT_MONITOR)) ||
-           footprint_pushed_bytes(session) >= FOOTPRINT_LEAST;
-}
-
 /* Return true if pushes are a main cause of the pressure. */
 static bool
 is_flooded(const struct worker *worker, const struct cmd_env *env)
@@ -204,7 +195,8 @@ is_flooded(const struct worker *worker, const struct cmd_env *env)
     struct dlist *link;
 
     DLIST_FOR(link, &budget_of(worker)->holders) {
-        if (gets_pushes(HOLDER(link))) bytes += footprint_bytes(HOLDER(link));
+        if (footprint_gets_pushes(HOLDER(link)))
+            bytes += footprint_bytes(HOLDER(link));
     }
     return bytes >
            env->limits.clients_bytes / PUSHED_SHARE / env->shared->worker_count;
@@ -224,7 +216,7 @@ is_stuck(const struct budget *budget, const struct session *session,
     if (budget->pressure == URGENT && !footprint->is_refused)
         return footprint->idle_ticks > SILENT_TICKS;
     return footprint->idle_ticks > STUCK_TICKS ||
-           (has_flood && gets_pushes(session));
+           (has_flood && footprint_gets_pushes(session));
 }
 
 /* A single reply may exceed the budget, as that of a write does. Closing its
@@ -232,7 +224,7 @@ is_stuck(const struct budget *budget, const struct session *session,
 static bool
 is_lone_reader(const struct budget *budget, const struct session *session)
 {
-    return !gets_pushes(session) &&
+    return !footprint_gets_pushes(session) &&
            session->footprint.idle_ticks <= STUCK_TICKS &&
            footprint_bytes(session) > budget->total_bytes / 2;
 }
@@ -309,7 +301,7 @@ client_budget_note(struct cmd_env *env, struct client *client, bool has_grown)
     }
     /* A message to many subscribers is copied before any socket is tried. */
     if (budget->pressure == CRITICAL && has_grown &&
-        session->footprint.is_listed && gets_pushes(session) &&
+        session->footprint.is_listed && footprint_gets_pushes(session) &&
         !(client->flags & CLIENT_NO_EVICT))
         evict(worker, session);
 }

@@ -72,6 +72,13 @@ footprint_pushed_bytes(const struct session *session)
     return end - min_u64(end, session->client.net_out);
 }
 
+bool
+footprint_gets_pushes(const struct session *session)
+{
+    return (session->client.flags & (CLIENT_SUBSCRIBED | CLIENT_MONITOR)) ||
+           footprint_pushed_bytes(session) >= FOOTPRINT_LEAST;
+}
+
 void
 footprint_note_over_limit(struct session *session, struct cmd_env *env)
 {

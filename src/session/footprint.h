@@ -61,6 +61,9 @@ void footprint_forget(struct session *session, struct cmd_env *env);
 void footprint_note_push(struct session *session, size_t bytes);
 /* Return by how much the pushes have outrun the client's socket. */
 uint64_t footprint_pushed_bytes(const struct session *session);
+/* Return true if other clients fill its output, so that no pause bounds it. The
+ * output of a client with tracking is usually its own replies. */
+bool footprint_gets_pushes(const struct session *session);
 /* The caller kills the client for its client-output-buffer-limit. */
 void footprint_note_over_limit(struct session *session, struct cmd_env *env);
 /* Kill the client, and free its unsent replies at once. */

@@ -348,7 +348,7 @@ def test_a_cache_waits_when_copies_outrun_its_eviction(start_ring, count):
     for batch, node in enumerate([ring[-1], ring[0]]):
         replies = connect(node).many([
             ("SETRANGE", f"{batch}:{number}", size - 1, "x")
-            for number in range(100)])
+            for number in range(300)])
         assert set(replies) == {f":{size}"}
 
 

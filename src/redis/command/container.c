@@ -146,9 +146,13 @@ container_fits_request(const struct cmd_env *env, uint64_t bytes)
 bool
 container_admit_move(struct cmd_env *env, uint64_t bytes)
 {
+    uint64_t before = env->promised_bytes;
+
     if (bytes <= CONTAINER_LARGE) return true;
-    env->promised_bytes = max_u64(env->promised_bytes, bytes);
-    return bytes <= container_room(env, 0, bytes);
+    env->promised_bytes = max_u64(before, bytes);
+    if (bytes <= container_room(env, 0, bytes)) return true;
+    env->promised_bytes = before;
+    return false;
 }
 
 /* A collection also records its change set. */

@@ -159,9 +159,10 @@ def test_a_cache_evicts_before_its_disk_is_full(make_ring, count):
         client = ring.start()[0].client()
         for batch in range(600):
             client.mset({f"{batch}:{n}": page for n, page in enumerate(pages)})
+        wait_for(lambda: admin.metrics()["kula_dir_free_bytes"] < 256 * MIB,
+                 "the next measurement of the disk")
         samples = admin.metrics()
         assert samples["kula_accepts_writes"] == 1
-        assert samples["kula_dir_free_bytes"] < 256 * MIB
         assert samples["kula_log_live_bytes"] == \
             pytest.approx(samples["kula_log_capacity_bytes"], rel=0.2)
         assert "The disk limits this cache" in status_text(ring[0])

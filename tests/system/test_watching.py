@@ -133,9 +133,9 @@ def cpu_by_thread(node):
             for task in Path(f"/proc/{node.pid}/task").iterdir()}
 
 
-def thread_of(node, client):
+def thread_of(node, client, work=("SSCAN", KEY, 0, "MATCH", "*aaaaab")):
     before = cpu_by_thread(node)
-    client("SSCAN", KEY, 0, "MATCH", "*aaaaab")
+    client(*work)
     after = cpu_by_thread(node)
     return max(before, key=lambda tid: after.get(tid, 0) - before[tid])
 
@@ -238,3 +238,21 @@ def test_background_work_passes_a_slow_command(start_node, start_ring,
         node.call("CLIENT", "UNPAUSE")
         wait_for(lambda: node.info("stats")["expired_keys"] > 0)
         assert not select.select([slow.sock], [], [], 0)[0]
+
+
+@pytest.mark.ci
+def test_a_new_founder_passes_a_slow_command(make_ring):
+    """The tick after its first write needs all slots."""
+    node = make_ring(1, "--io-threads", WORKERS).start()[0]
+    with contextlib.ExitStack() as stack:
+        stack.callback(node.kill)
+        clients = [stack.enter_context(resp.Client(node.connect()))
+                   for _ in range(2 * WORKERS)]
+        work = "EVAL_RO", "for i = 1, 1e6 do end", 0
+        slow = max(clients, key=lambda client: thread_of(node, client, work))
+        before = sum(cpu_by_thread(node).values())
+        slow.send("SADD", KEY, "a" * 1_000_000)
+        slow.send("SSCAN", KEY, 0, "MATCH", "*" + "a" * 500_000 + "b")
+        wait_for(lambda: sum(cpu_by_thread(node).values()) > before + 0.4)
+        node.call("SET", "a", 1, "PX", 50)
+        wait_for(lambda: node.info("stats")["expired_keys"] > 0)

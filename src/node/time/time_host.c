@@ -21,19 +21,26 @@ enum {
 /* ---- Starting ---- */
 
 /* What names this run was minted just above the ceiling. That is too low if the
- * ceiling is from a backup, or if an earlier member had this number. */
+ * ceiling is from a backup, or if an earlier member had this number. This
+ * unlocks all slots. */
 static void
-renew_run(struct worker *worker)
+renew_run_locked(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct store *store = ring->view->store;
     const struct cmd_env *env = worker->env;
 
     stamp_time_cap(store, 0);
-    store_lock_all(store);
     store_set_node(store, ring->view->self, ring_life_ms(ring, env->wall_ms));
     store_unlock_all(store);
     sets_renew_run(ring->sets, (struct sets_time){env->now_ms, env->wall_ms});
+}
+
+static void
+renew_run(struct worker *worker)
+{
+    store_lock_all(worker->node->ring->view->store);
+    renew_run_locked(worker);
 }
 
 /* A new founder may yet join an older ring, where stamps from a fast clock
@@ -265,8 +272,9 @@ time_host_update(struct worker *worker)
     log_correction(ring);
     if (!time->is_ready)
         advance_start(worker);
-    else if (is_capped(ring) && !is_unused_founder(ring))
-        renew_run(worker);
+    else if (is_capped(ring) && !is_unused_founder(ring) &&
+             store_try_lock_all(ring->view->store)) /* clients are served now */
+        renew_run_locked(worker);
     for (struct bus_link *link = worker->bus->links; link != NULL;
          link = link->next)
         time_host_ask(worker, link);

@@ -138,6 +138,18 @@ store_lock_all(struct store *store)
         store_lock(store, i);
 }
 
+bool
+store_try_lock_all(struct store *store)
+{
+    for (uint32_t i = 0; i < store->slot_count; i++) {
+        if (store_try_lock(store, i)) continue;
+        while (i > 0)
+            store_unlock(store, --i);
+        return false;
+    }
+    return true;
+}
+
 USES_THREAD_LOCAL void
 store_unlock(struct store *store, uint32_t slot)
 {

@@ -216,6 +216,8 @@ uint64_t store_count(const struct store *store, uint32_t db);
 uint64_t store_count_all(const struct store *store); /* in all databases */
 uint64_t store_count_expires(const struct store *store, uint32_t db);
 void store_lock_all(struct store *store);
+/* Return false, and lock nothing, if any slot is locked. */
+bool store_try_lock_all(struct store *store);
 void store_unlock_all(struct store *store);
 
 /* ---- memory, time; unlocked ---- */

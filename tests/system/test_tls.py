@@ -650,9 +650,10 @@ def test_ring_moves_to_tls_by_restarts(start_ring, authority):
         load.wait_for_progress()
     assert [e for e in load.errors if "LOADING" not in e] == load.wrong == []
     port = ring[0].info("tls")["tls_port"]
-    result = run(CTL, "-p", port, *authority.cli_options(), "status", "--json")
-    assert result.returncode == 0, result.stdout
-    assert len(json.loads(result.stdout)["nodes"]) == 3
+    status = CTL, "-p", port, *authority.cli_options(), "status", "--json"
+    wait_for(lambda: run(*status).returncode == 0,
+             "gossip to bring the last node's TLS port")
+    assert len(json.loads(run(*status).stdout)["nodes"]) == 3
 
 
 @pytest.mark.full

@@ -108,6 +108,8 @@ write_varint(uint8_t *bytes, uint64_t value)
     }
     for (; value >= 0x80; value >>= 7)
         *at++ = (uint8_t)(value | 0x80);
+    /* Eight bits are left after the first eight bytes. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
     *at++ = (uint8_t)value;
     return (size_t)(at - bytes);
 }

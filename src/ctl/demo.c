@@ -379,6 +379,8 @@ static void
 tell(const struct demo *demo)
 {
     unsigned first = demo->nodes[0].port;
+    /* A demo has at least one node. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
     unsigned last = demo->nodes[demo->count - 1].port;
     uint32_t i;
 

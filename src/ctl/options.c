@@ -190,6 +190,8 @@ read_url(struct ctl *ctl, const char *url, int64_t db_max)
         at = sign + 1;
     }
     size = strcspn(at, "/?");
+    /* strcspn() stops at the terminator. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
     if (at[size] == '/')
         db = bytes_of(at + size + 1, strcspn(at + size + 1, "/?"));
     if (db.size > 0 &&

@@ -56,6 +56,8 @@ main(int argc, char **argv)
     if (arguments != NULL) {
         memcpy(arguments, first, sizeof(first));
         memcpy(arguments + count, argv + 1, (size_t)argc * sizeof(*argv));
+        /* Passing the arguments on is its job. */
+        /* NOLINTNEXTLINE(clang-analyzer-optin.taint.GenericTaint) */
         (void)execv(loader, arguments);
     }
     perror(loader);

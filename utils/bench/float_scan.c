@@ -22,6 +22,8 @@ nearest(const float *vectors, size_t count, size_t dimensions,
         float dot = 0;
 
         for (size_t k = 0; k < dimensions; k++)
+            /* The array has count * dimensions. */
+            /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
             dot += vectors[i * dimensions + k] * query[k];
         if (dot > best_dot) {
             best_dot = dot;

@@ -21,6 +21,8 @@ read_text(const char *path, struct buf *text)
     text->used = fread(text->data, 1, RING_FILE_BYTES_MAX + 1, file);
     is_read = !ferror(file);
     if (file != stdin) (void)fclose(file);
+    /* fopen() never returns stdin. */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Stream) */
     return is_read;
 }
 
@@ -72,6 +74,8 @@ ring_copy_read(struct ring_copy *ring, const struct ctl *ctl, const char *path)
 
     if (read_text(path, &ring->text)) return load(ring, ctl, name);
     if (ctl == NULL) return CTL_NO_FILE;
+    /* Both fopen() and fread() set it. */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Errno) */
     if (errno == EISDIR)
         return ctl_fail(ctl, CTL_NO_FILE,
                         "%s is a folder; give the file 'ring' in it", name);

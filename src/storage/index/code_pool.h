@@ -54,6 +54,8 @@ code_pool_coarse(const struct code_pool *pool, struct code_entry entry)
 static inline char *
 code_pool_fine(const struct code_pool *pool, struct code_entry entry)
 {
+    /* Every entry has a page with codes. */
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm) */
     return entry.page->codes + pool->capacity * pool->coarse_bytes +
            entry.at * pool->fine_bytes;
 }

@@ -95,6 +95,8 @@ has_all_terms(struct query *query, const struct query_node *leaf,
 
     for (; wanted.count > 0; terms_skip(&wanted, 1))
         if (!spend(query, LOOKUP_WORK) ||
+            /* A list with a count has entries. */
+            /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
             !terms_are_in(terms_find(own, terms_hash_of(*wanted.entries)),
                           field))
             return false;

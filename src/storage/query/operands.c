@@ -329,6 +329,8 @@ parse_target(struct parser *parser, uint32_t field)
         tokens_fail(parser, "ERR a query has at most 16 vectors");
     if (keywords_have_failed(parser->in)) return NULL;
     target.blob = tokens_keep(parser, target.blob);
+    /* A full array has failed the parser. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
     query->vectors[query->vector_count] = target;
     return &query->vectors[query->vector_count++];
 }

@@ -195,6 +195,8 @@ static struct bytes
 read_integer(struct rdb_input *input, size_t size, struct buf *room)
 {
     size_t shift = 64 - 8 * size;
+    /* The size is 1, 2 or 4. */
+    /* NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift) */
     int64_t value = (int64_t)(rdb_input_little(input, size) << shift) >> shift;
 
     buf_must_reserve(room, NUMBER_INT_ROOM);

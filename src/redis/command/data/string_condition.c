@@ -80,7 +80,7 @@ static void
 delete_if(struct cmd_call *call, const struct object *object,
           struct string_condition condition)
 {
-    bool passes;
+    bool passes = false;
 
     if (!string_passes(call, condition, object, &passes)) return;
     reply_int(call->reply,

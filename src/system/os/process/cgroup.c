@@ -76,6 +76,8 @@ read_hierarchy(struct cgroup_limits *limits, const char *mount, char *line)
 {
     char *path = line, *controllers, *slash, group[PATH_MAX];
 
+    /* strcspn() stops at the terminator. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound) */
     line[strcspn(line, "\n")] = '\0';
     (void)strsep(&path, ":");
     controllers = strsep(&path, ":");

@@ -48,6 +48,9 @@ flush_step_read(struct bytes encoded, struct flush_step *step)
     step->id = wire_u64(&in);
     step->set = wire_u64(&in);
     step->floor = (int64_t)wire_u64(&in);
+    /* Followers would refuse such a stamp, and so could never be repaired. */
+    if (step->floor < 0 && (phase == FLUSH_DECIDE || phase == FLUSH_FINISH))
+        return false;
     step->others = wire_bytes(&in);
     step->is_sparse = !wire_is_done(&in);
     if (step->is_sparse && wire_u8(&in) != 1) return false;

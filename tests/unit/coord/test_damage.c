@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "bus/wire.h"
+#include "coord/one_set/flush_step.h"
 #include "support/scaled.h"
 
 enum { ROUNDS = 150, DAMAGE_ONE_IN = 8, EXTRA_BYTES = 8 };
@@ -127,7 +128,8 @@ send_reads(struct pump *pump)
 static void
 run_seeds(void (*send_round)(struct pump *pump), uint32_t expected)
 {
-    uint32_t seeds = is_full_run() ? SCALED(100, 20) : 3;
+    /* Seed 4 gives a transaction a time that no stamp can hold. */
+    uint32_t seeds = is_full_run() ? SCALED(100, 20) : 4;
     struct pump pump;
 
     for (uint32_t seed = 1; seed <= seeds; seed++) {
@@ -174,4 +176,30 @@ CASE(damage, every_unordered_read_is_still_answered)
 CASE(damage, every_read_at_a_lease_holder_is_still_answered)
 {
     run_seeds(send_reads, 1u << FRAME_PROVEN_READS | 1u << FRAME_REPLY);
+}
+
+static bool
+reads_step(enum flush_phase phase, uint64_t floor)
+{
+    struct flush_step step;
+    struct buf out = {0};
+    bool is_read;
+
+    wire_put_u8(&out, (uint8_t)phase);
+    wire_put_varint(&out, 0);
+    wire_put_u64(&out, 1);
+    wire_put_u64(&out, 1);
+    wire_put_u64(&out, floor);
+    wire_put_bytes(&out, BYTES_LIT("12345678"));
+    is_read = flush_step_read(buf_bytes(&out), &step);
+    buf_deinit(&out);
+    return is_read;
+}
+
+CASE(damage, a_flush_refuses_a_floor_that_no_record_can_hold)
+{
+    cr_expect(reads_step(FLUSH_FINISH, INT64_MAX));
+    cr_expect(not(reads_step(FLUSH_FINISH, UINT64_C(1) << 63)));
+    cr_expect(not(reads_step(FLUSH_DECIDE, UINT64_MAX)));
+    cr_expect(reads_step(FLUSH_RELEASE, (uint64_t)FLUSH_REFUSED));
 }

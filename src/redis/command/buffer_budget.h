@@ -35,8 +35,8 @@ buffer_budget_unseen(const struct cmd_env *env)
 }
 
 /* Return true if a further reply would only add to what the client has not
- * read. A few bytes do not count: a node keeps the replies before an EXEC's
- * back, so that they share a packet. */
+ * read. A few bytes do not count: the node delays +QUEUED until EXEC has its
+ * reply, so that EXEC must not wait for them. */
 static inline bool
 buffer_budget_is_unread(const struct client *client)
 {

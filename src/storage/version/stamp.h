@@ -14,8 +14,7 @@
 #include "base/base.h"
 
 #define STAMP_EPOCH_MS INT64_C(1577836800000) /* 2020-01-01T00:00:00Z */
-/* In 2088. A peer's time must be earlier: records refuse stamps from 2089 on.
- */
+/* A peer's time ends in 2088. A year later, records refuse its stamps. */
 #define STAMP_WALL_MS_MAX (STAMP_EPOCH_MS + (INT64_C(63) << 35))
 
 enum {

@@ -17,6 +17,7 @@
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
 #include "redis/command/attempt.h"
+#include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -29,8 +30,8 @@
 enum {
     MAXMEMORY_SHARE = 4, /* for all ledgers of a node, as for prepares */
     LEDGER_BYTES_MAX = 256 << 20,
-    EARLY_BYTES_MIN = 1024,   /* a smaller value is simply logged */
-    READ_BYTES_MAX = 4 << 20, /* then further reads wait for another window */
+    EARLY_BYTES_MIN = 1024, /* a smaller value is simply logged */
+    REPLY_BYTES_MAX = 4 << 20,
     SCRIPT_SHARE = 8, /* most scripts return far less than their keys hold */
     GROWTH_BYTES_MAX = 1 << 20,
     SCRIPT_BYTES_MAX = 1 << 20, /* of its keys; it could not be handed over */
@@ -126,12 +127,19 @@ reach_of(const struct holding *holding, const struct piece_command *command)
     return is_in_bits ? most / 8 : most;
 }
 
-/* A piece makes all of its replies at once. */
+/* A piece makes all of its replies at once, before any budget counts them.
+ * Beyond this many bytes, further ones wait for another window. */
+static size_t
+reply_bytes_max(const struct holding *holding)
+{
+    return min_u64(buffer_budget_bytes(holding->call.env), REPLY_BYTES_MAX);
+}
+
 static void
 limit_returned(struct holding *holding, struct piece_command *command,
                size_t bytes)
 {
-    if (holding->returned <= READ_BYTES_MAX) {
+    if (holding->returned <= reply_bytes_max(holding)) {
         holding->returned += bytes;
     } else {
         command->fate = HOLD_FULL;
@@ -264,7 +272,7 @@ screen_in_store(struct holding *holding)
         holding->forbidden |= command->access.forbids;
         command->fate = (uint8_t)judge_in_store(holding, &one);
         if (command->fate != HOLD_HELD || !command->is_large) continue;
-        if (early->used > READ_BYTES_MAX) {
+        if (early->used > reply_bytes_max(holding)) {
             command->fate = HOLD_FULL;
         } else {
             read_early(&one, command->position, early);

@@ -197,6 +197,16 @@ def test_a_window_makes_few_large_replies_at_once(start_ring, connect, writes):
                for node in ring) - before < 256 * MIB
 
 
+def test_a_small_node_makes_fewer_replies_in_a_window(start_ring, connect):
+    writes = [("INCR", "count"), ("GETEX", "text", "EX", 1000)] * 40
+    ring = start_ring(6, "--maxmemory", "100mb")
+    client, = connect(ring, 1)
+    client("SET", "text", VALUE)
+    others = [("INCR", f"count{i}") for i in range(20)]
+    assert client.many(others + writes)[21::2] == [VALUE] * 40
+    assert ring[0].info()["windows"] >= 20  # a piece takes two values
+
+
 def test_a_transaction_that_fits_no_window_leaves_them(start_ring, connect):
     ring = start_ring(6)
     client, = connect(ring, 1)

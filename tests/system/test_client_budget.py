@@ -207,6 +207,19 @@ def test_a_small_node_makes_fewer_replies_in_a_window(start_ring, connect):
     assert ring[0].info()["windows"] >= 20  # a piece takes two values
 
 
+def test_a_bundle_that_fits_no_window_leaves_them(start_ring, connect):
+    ring = start_ring(6, "--maxmemory", "100mb")
+    client, = connect(ring, 1)
+    streams = [f"stream{i}" for i in range(300)]
+    client.many([("XADD", name, "1-1", "field", VALUE[:25_000])
+                 for name in streams])
+    before = ring[0].info()["windows"]
+    assert client("XREAD", "STREAMS", *streams, *[0] * 300) == [
+        [name.encode(), [[b"1-1", [b"field", VALUE[:25_000]]]]]
+        for name in streams]
+    assert 0 < ring[0].info()["windows"] - before < 10
+
+
 def test_a_transaction_that_fits_no_window_leaves_them(start_ring, connect):
     ring = start_ring(6)
     client, = connect(ring, 1)

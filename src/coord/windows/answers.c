@@ -102,6 +102,19 @@ window_answers_refuse(const struct window *window,
     }
 }
 
+/* The piece was full after the `previous` part. If that belongs to the same
+ * command or bundle, it may fill every window, so the retries must end. */
+static enum hold_fate
+judge_full(const struct window *window, const struct window_member *member,
+           uint32_t previous)
+{
+    const struct queue_item *other = window_member_of(window, previous)->item;
+
+    if (previous >= member->first_part) return HOLD_LOCKED;
+    return other->is_bundled && other->queue == member->item->queue ? HOLD_ALONE
+                                                                    : HOLD_FULL;
+}
+
 /* Return false if they are malformed. */
 static bool
 take_verdicts(struct window *window, const struct window_piece *piece,
@@ -132,9 +145,8 @@ take_verdicts(struct window *window, const struct window_piece *piece,
         member->item->is_bulky |= fate == HOLD_FULL;
         if (fate == HOLD_FULL && !is_full) {
             is_full = true;
-            /* Its own parts may fill every window, so count a conflict. */
-            if (position > 0 && parts[position - 1] >= member->first_part)
-                fate = HOLD_LOCKED;
+            if (position > 0)
+                fate = judge_full(window, member, parts[position - 1]);
         }
         member->fate = (uint8_t)max_u64(member->fate, fate);
     }

@@ -146,7 +146,7 @@ take_verdicts(struct window *window, const struct window_piece *piece,
         if (fate == HOLD_FULL && !is_full) {
             is_full = true;
             if (position > 0)
-                fate = judge_full(window, member, parts[position - 1]);
+                fate = (uint8_t)judge_full(window, member, parts[position - 1]);
         }
         member->fate = (uint8_t)max_u64(member->fate, fate);
     }

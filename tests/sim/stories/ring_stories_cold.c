@@ -1,10 +1,13 @@
 /*
- * A partition ends with the same hash, whether or not it was on disk meanwhile.
+ * Values on disk. A partition ends with the same hash, whether or not it was on
+ * disk meanwhile. A follower reads what it needs in the background.
  */
 #include "sim/stories/story.h"
 
+#include "base/lock_order.h"
 #include "base/rng.h"
 #include "storage/store/collections/cold_collection.h"
+#include "storage/store/counts.h"
 #include "storage/store/lookup.h"
 #include "storage/store/tier.h"
 
@@ -104,4 +107,76 @@ CASE(ring_cold, shields_on_disk_merge_like_those_in_memory)
         buf_deinit(&cold);
     }
     cr_assert(spilled > SEEDS);
+}
+
+enum { BASES = 40 };
+
+struct watched_disk {
+    struct disk *disk;
+    uint32_t waits; /* reads with the sets' lock, which hold up a worker */
+};
+
+static size_t
+read_watched(void *self, uint64_t place, char *out, size_t size)
+{
+    struct watched_disk *watched = self;
+
+    watched->waits += lock_order.sets != SETS_MODE_NONE;
+    return disk_read_place(watched->disk, place, out, size);
+}
+
+static void
+spill_bases(struct store *store)
+{
+    for (uint32_t i = 0; i < BASES; i++) {
+        char name[16];
+        struct store_key key;
+        struct found found;
+
+        (void)snprintf(name, sizeof(name), "{k}%u", i);
+        key = store_key(store, 0, bytes_str(name));
+        store_lock(store, key.slot);
+        found = lookup_key(store, &key);
+        (void)disk_tier_spill(store, &found);
+        store_unlock(store, key.slot);
+    }
+    cr_assert_eq(store_external_count(store), BASES);
+}
+
+CASE(ring_cold, a_follower_loads_again_what_left_while_an_entry_waited)
+{
+    struct sim *sim = ring_with_logs(&SLOPPY, NODES, 1, &QUICK);
+    uint32_t primary = primary_of(sim, 0, NODES, "k");
+    uint32_t follower = (primary + 1) % NODES;
+    struct watched_disk watched = {sim_disk(sim, follower), 0};
+    struct store *store = sim_store(sim, follower);
+    struct buf line = {0};
+
+    disk_tier_attach(
+        store, &(struct disk_tier_io){.read = read_watched, .self = &watched});
+    for (uint32_t i = 0; i < BASES; i++) {
+        line.used = 0;
+        buf_must_printf(&line, "HSET {k}%u a %0200u b 1%c", i, i, 0);
+        SAYS(sim, primary, line.data, ":2\r\n");
+    }
+    is_equal(sim, NODES);
+    spill_bases(store);
+    line.used = 0;
+    buf_must_printf(&line, "MULTI\r\n");
+    for (uint32_t i = 0; i < BASES; i++)
+        buf_must_printf(&line, "HSET {k}%u b 2\r\n", i);
+    buf_must_printf(&line, "EXEC\r\n");
+    sim_send(sim, sim_connect(sim, primary, 0, NULL, NULL, NULL),
+             buf_bytes(&line));
+    for (uint32_t ms = 0; store_external_count(store) == BASES; ms++) {
+        cr_assert_lt(ms, DETECTED_MS);
+        (void)sim_run_for(sim, 1);
+    }
+    cr_assert_gt(store_external_count(store), 0); /* so the entry still waits */
+    spill_bases(store);
+    is_equal(sim, NODES);
+    cr_assert_eq(store_external_count(store), 0);
+    cr_assert_eq(watched.waits, 0);
+    buf_deinit(&line);
+    sim_free(sim);
 }

@@ -1,8 +1,9 @@
 /*
- * The reads of all waiting messages run at once. If the queue is full, it is
- * delivered as it is, and the worker waits for the disk. So it is before a
- * message of the host, which other frames of its link must not overtake
- * (carrier.h).
+ * The reads of all waiting messages run at once. A loaded value is among the
+ * first to leave memory, so a message's bases are checked again when its turn
+ * comes. If the queue is full, it is delivered as it is, and the worker waits
+ * for the disk. So it is before a message of the host, which other frames of
+ * its link must not overtake (carrier.h).
  */
 #include "cluster/replication/host/cold_bases.h"
 
@@ -16,7 +17,9 @@ enum { HELD_BYTES_MAX = 8 * 1024 * 1024, POLL_MS = 2 };
 struct held {
     struct held *next;
     struct buf reads; /* struct cold_read pointers; owned */
+    size_t missed;    /* the size of `reads` after the last check */
     uint64_t id;
+    uint32_t owners;
     uint16_t node;
     size_t size;
     char message[];
@@ -61,9 +64,11 @@ static void
 read_for_message(struct store *store, uint32_t owners, struct bytes bytes,
                  struct buf *reads)
 {
-    struct wire_reader body = wire_reader(set_message_entries(bytes, owners));
+    struct wire_reader body;
     struct set_entry entry;
 
+    if (owners == 0) return;
+    body = wire_reader(set_message_entries(bytes, owners));
     while (!wire_is_done(&body) && set_entry_read(wire_bytes(&body), &entry))
         read_bases(store, entry.changes, reads);
 }
@@ -83,6 +88,21 @@ end_reads(struct store *store, struct buf *reads, bool ends_all)
     return true;
 }
 
+/* Bases that do not fit in memory together would be read for ever, so each
+ * check must miss fewer than the last. */
+static bool
+is_ready(struct store *store, struct held *held, bool is_forced)
+{
+    if (!end_reads(store, &held->reads, is_forced)) return false;
+    if (is_forced) return true;
+    read_for_message(store, held->owners, bytes_of(held->message, held->size),
+                     &held->reads);
+    if (held->reads.used >= held->missed)
+        return end_reads(store, &held->reads, true);
+    held->missed = held->reads.used;
+    return held->missed == 0;
+}
+
 static bool
 deliver(struct sets *sets, bool is_forced)
 {
@@ -91,7 +111,7 @@ deliver(struct sets *sets, bool is_forced)
     struct held *held;
 
     while ((held = bases->first) != NULL &&
-           end_reads(sets->config.store, &held->reads, is_forced)) {
+           is_ready(sets->config.store, held, is_forced)) {
         bases->first = held->next;
         bases->counts[held->node]--;
         bases->bytes -= sizeof(*held) + held->size;
@@ -127,12 +147,15 @@ cold_bases_hold(void *context, uint16_t node, uint64_t id, uint32_t owners,
         if (bases->counts[node] > 0) (void)deliver(sets, true);
         return false;
     }
-    if (owners > 0)
-        read_for_message(sets->config.store, owners, message, &reads);
+    read_for_message(sets->config.store, owners, message, &reads);
     if (reads.used == 0 && bases->counts[node] == 0) return false;
     held = mem_must(size);
-    *held = (struct held){
-        .reads = reads, .id = id, .node = node, .size = message.size};
+    *held = (struct held){.reads = reads,
+                          .missed = SIZE_MAX,
+                          .id = id,
+                          .owners = owners,
+                          .node = node,
+                          .size = message.size};
     memcpy(held->message, message.data, message.size);
     *(bases->first != NULL ? &bases->last->next : &bases->first) = held;
     bases->last = held;

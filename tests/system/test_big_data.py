@@ -246,6 +246,27 @@ def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("role", [0, 1], ids=["primary", "follower"])
+def test_a_command_runs_although_its_values_displace_each_other(start_ring,
+                                                                role):
+    client = connect(by_role(start_ring(3, *tier()))[role])
+    keys = [f"h{key}" for key in range(500)]
+    send(client, (("HSET", key, "body", value(key, 30_000)) for key in keys))
+    fill(client, range(4000))
+    with client.pipeline(transaction=True) as transaction:
+        for key in keys:
+            transaction.hincrby(key, "seen", 1)
+        assert transaction.execute() == [1] * len(keys)
+    script = """local sum = 0
+                for _, key in ipairs(KEYS) do
+                    sum = sum + redis.call('hget', key, 'seen')
+                end
+                return sum"""
+    assert client.eval_ro(script, len(keys), *keys) == len(keys)
+    assert client.mget(range(1500)) == [value(key) for key in range(1500)]
+
+
+@pytest.mark.full
 def test_delayed_entries_apply_once_across_a_failover(make_ring, slow_reads):
     ring = make_ring(3, *tier(), "--io-threads", 3, "--maxmemory", "48mb")
     for node in ring:

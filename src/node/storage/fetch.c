@@ -11,7 +11,8 @@
  *
  * In a ring the command belongs to an op of coord/, which tries again. What was
  * read in vain is remembered meanwhile: once there is nothing else left to
- * read, the command runs, finds out by itself, and other owners are asked.
+ * read, the command runs, finds out by itself, and other owners are asked. An
+ * op is woken by every read that ends, so its reads are counted, not its tries.
  */
 #include "node/storage/fetch.h"
 
@@ -109,15 +110,24 @@ queue_load(struct worker *worker, struct fetch *fetch)
 }
 
 static struct fetch *
+find_fetch(struct worker *worker, uint64_t place)
+{
+    struct fetch *fetch = *bucket_of(worker, place);
+
+    while (fetch != NULL && fetch->away.place != place)
+        fetch = fetch->next;
+    return fetch;
+}
+
+static struct fetch *
 begin_fetch(struct worker *worker, const struct store_key *key,
             const struct disk_extent *away)
 {
     const struct node_effects *effects = node_effects(worker_node(worker));
-    struct fetch **bucket = bucket_of(worker, away->place), *fetch;
+    struct fetch **bucket = bucket_of(worker, away->place);
+    struct fetch *fetch = find_fetch(worker, away->place);
 
-    for (fetch = *bucket; fetch != NULL; fetch = fetch->next) {
-        if (fetch->away.place == away->place) return fetch;
-    }
+    if (fetch != NULL) return fetch;
     if (state_of(worker)->fetch_bytes + charge_of(away) > BYTES_MAX)
         return NULL;
     fetch = mem_must_zero(sizeof(*fetch));
@@ -196,6 +206,11 @@ host_fetch(struct cmd_call *call, const struct store_key *key,
     }
     if (session == NULL && was_in_vain(worker, away->place))
         return false; /* the command reads by itself, and may fail */
+    if (call->loads != NULL && find_fetch(worker, away->place) == NULL) {
+        if (call->loads->begun / TRIES_MAX >= call->loads->key_count)
+            return false;
+        call->loads->begun++;
+    }
     fetch = begin_fetch(worker, key, away);
     if (fetch == NULL) return false;
     fetch->is_for_store = true;

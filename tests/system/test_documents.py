@@ -180,7 +180,9 @@ def test_failover_and_repair_lose_no_item(start_ring):
 def test_a_fork_delivers_whole_values(start_ring):
     ring = start_ring(3, "--conditional-writes", "available", relay=True)
     fill(ring[0])
-    alone = ring[0].client()
+    # A write just after the cut is UNCERTAIN. A plain client's connection
+    # would then be closed, and lose its quorum.
+    alone = ring[0].tool()
     alone.execute_command("KULA.QUORUM", "R", 1, "W", 1)
     wait_for(lambda: alone.execute_command("BF.CARD", "filter") > 400)
     ring.partition([ring[0]])

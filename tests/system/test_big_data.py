@@ -246,6 +246,23 @@ def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
 
 
 @pytest.mark.full
+def test_a_batch_reads_all_its_values_in_the_background(make_ring, slow_reads):
+    """Its first command has two keys, which must not limit the others."""
+    ring = make_ring(2, *tier(), "--maxmemory", "48mb")
+    for node in ring:
+        node.start(wait=False, env=slow_reads)
+    primary = by_role(ring.start())[0]
+    client = connect(primary)
+    fill(client, range(8000))
+    (primary.dir / "slow").touch()
+    for key in range(0, 200, 40):
+        keys = range(key, key + 40)
+        assert send(client, (("MGET", k, k + 200) for k in keys)) == [
+            [value(k), value(k + 200)] for k in keys]
+    assert (primary.dir / "slow").stat().st_size < 40
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("role", [0, 1], ids=["primary", "follower"])
 def test_a_command_runs_although_its_values_displace_each_other(start_ring,
                                                                 role):

@@ -197,7 +197,9 @@ host_fetch(struct cmd_call *call, const struct store_key *key,
         call->env->router == NULL && !(call->client->flags & CLIENT_PROXY)
             ? session_of_call(call)
             : NULL;
+    struct cmd_loads *loads = call->loads;
     struct fetch *fetch;
+    bool is_new;
 
     if (node_effects(worker_node(worker))->read == NULL) return false;
     if (session != NULL && session->fetches == 0) {
@@ -206,13 +208,12 @@ host_fetch(struct cmd_call *call, const struct store_key *key,
     }
     if (session == NULL && was_in_vain(worker, away->place))
         return false; /* the command reads by itself, and may fail */
-    if (call->loads != NULL && find_fetch(worker, away->place) == NULL) {
-        if (call->loads->begun / TRIES_MAX >= call->loads->key_count)
-            return false;
-        call->loads->begun++;
-    }
+    if (loads != NULL && loads->begun / TRIES_MAX >= loads->key_count)
+        return false;
+    is_new = find_fetch(worker, away->place) == NULL;
     fetch = begin_fetch(worker, key, away);
     if (fetch == NULL) return false;
+    if (loads != NULL && is_new) loads->begun++;
     fetch->is_for_store = true;
     if (session != NULL) wait_for(fetch, session);
     return true;

@@ -207,6 +207,24 @@ def test_a_small_node_makes_fewer_replies_in_a_window(start_ring, connect):
     assert ring[0].info()["windows"] >= 20  # a piece takes two values
 
 
+def test_a_window_takes_scripts_by_the_size_of_their_replies(start_ring,
+                                                             connect):
+    ring = start_ring(6, "--maxmemory", "100mb")
+    client, = connect(ring, 1)
+    client("SET", "text", VALUE)
+    others = [("INCR", f"count{i}") for i in range(20)]
+
+    def count_windows(result, reply):
+        script = f"return {result}redis.call('GETEX', KEYS[1], 'EX', 1000)"
+        writes = [("INCR", "count"), ("EVAL", script, 1, "text")] * 40
+        before = ring[0].info()["windows"]
+        assert client.many(others + writes)[21::2] == [reply] * 40
+        return ring[0].info()["windows"] - before
+
+    assert count_windows("", VALUE) >= 20
+    assert 0 < count_windows("#", f":{len(VALUE)}") < 15
+
+
 def test_a_bundle_that_fits_no_window_leaves_them(start_ring, connect):
     ring = start_ring(6, "--maxmemory", "100mb")
     client, = connect(ring, 1)

@@ -32,7 +32,7 @@ enum {
     LEDGER_BYTES_MAX = 256 << 20,
     EARLY_BYTES_MIN = 1024, /* a smaller value is simply logged */
     REPLY_BYTES_MAX = 4 << 20,
-    SCRIPT_SHARE = 8, /* most scripts return far less than their keys hold */
+    SCRIPT_SHARE = 8, /* of its keys, at least: its next reply may be larger */
     GROWTH_BYTES_MAX = 1 << 20,
     SCRIPT_BYTES_MAX = 1 << 20, /* of its keys; it could not be handed over */
 };
@@ -146,6 +146,24 @@ limit_returned(struct holding *holding, struct piece_command *command,
     }
 }
 
+/* A script may return all that its keys hold, until it has shown otherwise. */
+static void
+limit_script(struct holding *holding, struct piece_command *command)
+{
+    struct coord *coord = holding->exec->coord;
+    size_t bytes = value_bytes(holding, command);
+    struct cmd_call one = holding->call;
+
+    if (bytes > SCRIPT_BYTES_MAX) {
+        command->fate = HOLD_ALONE;
+        return;
+    }
+    piece_focus(coord, &one, &holding->call, command);
+    limit_returned(holding, command,
+                   max_u64(bytes / SCRIPT_SHARE,
+                           min_u64(bytes, piece_script_reply(coord, &one))));
+}
+
 /* Nothing is evicted while a piece runs, so it must not add much. */
 static inline void
 limit_growth(struct holding *holding, struct piece_command *command)
@@ -169,13 +187,7 @@ measure(struct holding *holding)
 
         if (command->spec == NULL) continue;
         if (command->spec->flags & CMD_NESTS) {
-            size_t bytes = value_bytes(holding, command);
-
-            if (bytes > SCRIPT_BYTES_MAX) {
-                command->fate = HOLD_ALONE;
-            } else {
-                limit_returned(holding, command, bytes / SCRIPT_SHARE);
-            }
+            limit_script(holding, command);
         } else if ((command->spec->flags & (CMD_RENEWS | CMD_HEAD)) ==
                        CMD_RENEWS &&
                    command->spec->key_shape == CMD_KEYS_ONE) { /* GETEX */

@@ -1,5 +1,6 @@
 #include "coord/windows/piece.h"
 
+#include "base/hash.h"
 #include "coord/state.h"
 #include "redis/command/acl/users.h"
 #include "redis/command/key_locks.h"
@@ -203,4 +204,36 @@ piece_focus(struct coord *coord, struct cmd_call *one,
     one->key_count = has_list ? command->key_count : 0;
     one->is_in_batch = true;
     one->result = CMD_DONE;
+}
+
+static struct script_reply *
+find_script(struct coord *coord, const struct cmd_call *script, uint32_t *tag)
+{
+    uint64_t hash = hash_plain(script->args[1]);
+
+    *tag = (uint32_t)(hash >> 32) | 1; /* 0 is an unused entry */
+    return &coord->windows.script_replies[hash % WINDOW_SCRIPTS];
+}
+
+size_t
+piece_script_reply(struct coord *coord, const struct cmd_call *script)
+{
+    uint32_t tag;
+    const struct script_reply *known = find_script(coord, script, &tag);
+
+    return known->tag == tag ? known->bytes : SIZE_MAX;
+}
+
+void
+piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
+                        size_t bytes)
+{
+    enum { FADING = 16 }; /* each reply takes this part off the earlier ones */
+    uint32_t tag;
+    struct script_reply *known = find_script(coord, script, &tag);
+    uint32_t before = known->tag == tag ? known->bytes : 0;
+
+    known->tag = tag;
+    known->bytes =
+        (uint32_t)min_u64(max_u64(bytes, before - before / FADING), UINT32_MAX);
 }

@@ -70,4 +70,10 @@ void piece_focus(struct coord *coord, struct cmd_call *one,
                  const struct cmd_call *call,
                  const struct piece_command *command);
 
+/* Return the size of a script's recent replies in this worker's pieces, or
+ * SIZE_MAX if it has had none. */
+size_t piece_script_reply(struct coord *coord, const struct cmd_call *script);
+void piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
+                             size_t bytes);
+
 #endif

@@ -146,9 +146,13 @@ lacks_memory(const struct running *running, const struct piece_command *command)
 static NOINLINE void
 run_script(struct running *running, struct cmd_call one)
 {
+    size_t start = one.reply->out.used;
+
     local_nest_join(&one, &running->call, !running->has_run_script);
     running->has_run_script = true;
     cmd_run_located(&one);
+    piece_note_script_reply(running->exec->coord, &one,
+                            one.reply->out.used - start);
     if (one.result < CMD_NEEDS_SLOTS) return;
     memset(one.env->slot_set, 0, sizeof(one.env->slot_set));
     reply_error(one.reply, SCRIPT_ERROR);

@@ -17,6 +17,13 @@ struct passage {
     uint64_t awaited;
 };
 
+enum { WINDOW_SCRIPTS = 256 };
+
+struct script_reply {
+    uint32_t tag;   /* of the script's text, digest or function name */
+    uint32_t bytes; /* the largest of its recent replies */
+};
+
 struct windows {
     /* window.c and steps.c */
     struct dlist all;    /* struct window, oldest first */
@@ -38,6 +45,8 @@ struct windows {
     /* The piece that was last located. */
     struct buf commands; /* struct piece_command */
     struct buf args;     /* struct bytes */
+
+    struct script_reply script_replies[WINDOW_SCRIPTS]; /* piece.c */
 
     /* Buffers that each request refills. */
     struct buf notes, fields, early;

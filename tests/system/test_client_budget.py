@@ -194,7 +194,7 @@ def test_a_window_makes_few_large_replies_at_once(start_ring, connect, writes):
     assert ring[0].call("INCR", "count") == 401
     assert ring[0].info()["window_commands"] > 0
     assert max(node.info()["used_memory_peak"]
-               for node in ring) - before < 256 * MIB
+               for node in ring) - before < 160 * MIB
 
 
 def test_a_small_node_makes_fewer_replies_in_a_window(start_ring, connect):
@@ -211,12 +211,13 @@ def test_a_window_takes_scripts_by_the_size_of_their_replies(start_ring,
                                                              connect):
     ring = start_ring(6, "--maxmemory", "100mb")
     client, = connect(ring, 1)
-    client("SET", "text", VALUE)
+    client("MSET", "text", VALUE, "{text}small", "a")
     others = [("INCR", f"count{i}") for i in range(20)]
 
     def count_windows(result, reply):
         script = f"return {result}redis.call('GETEX', KEYS[1], 'EX', 1000)"
         writes = [("INCR", "count"), ("EVAL", script, 1, "text")] * 40
+        client.many(others + [("EVAL", script, 1, "{text}small")] * 200)
         before = ring[0].info()["windows"]
         assert client.many(others + writes)[21::2] == [reply] * 40
         return ring[0].info()["windows"] - before

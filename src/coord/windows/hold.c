@@ -24,7 +24,6 @@
 #include "redis/command/key_locks.h"
 #include "redis/command/outbox.h"
 #include "storage/store/backdate.h"
-#include "storage/store/large_values.h"
 #include "storage/txn/key_set.h"
 
 enum {
@@ -32,7 +31,6 @@ enum {
     LEDGER_BYTES_MAX = 256 << 20,
     EARLY_BYTES_MIN = 1024, /* a smaller value is simply logged */
     REPLY_BYTES_MAX = 4 << 20,
-    SCRIPT_SHARE = 8, /* of its keys, at least: its next reply may be larger */
     GROWTH_BYTES_MAX = 1 << 20,
     SCRIPT_BYTES_MAX = 1 << 20, /* of its keys; it could not be handed over */
 };
@@ -89,18 +87,6 @@ fetch_values(struct holding *holding)
 
 /* ---- With the slots locked ---- */
 
-static size_t
-value_bytes(const struct holding *holding, const struct piece_command *command)
-{
-    size_t bytes = 0;
-
-    for (uint32_t i = 0; i < command->key_count; i++)
-        bytes += large_values_measure(
-            holding->call.store, &holding->call.keys[command->first_key + i],
-            true);
-    return bytes;
-}
-
 /* Return the size to which a command may extend a string by an offset. */
 static NOINLINE size_t
 reach_of(const struct holding *holding, const struct piece_command *command)
@@ -146,12 +132,11 @@ limit_returned(struct holding *holding, struct piece_command *command,
     }
 }
 
-/* A script may return all that its keys hold, until it has shown otherwise. */
 static void
 limit_script(struct holding *holding, struct piece_command *command)
 {
     struct coord *coord = holding->exec->coord;
-    size_t bytes = value_bytes(holding, command);
+    size_t bytes = piece_value_bytes(&holding->call, command);
     struct cmd_call one = holding->call;
 
     if (bytes > SCRIPT_BYTES_MAX) {
@@ -159,9 +144,7 @@ limit_script(struct holding *holding, struct piece_command *command)
         return;
     }
     piece_focus(coord, &one, &holding->call, command);
-    limit_returned(holding, command,
-                   max_u64(bytes / SCRIPT_SHARE,
-                           min_u64(bytes, piece_script_reply(coord, &one))));
+    limit_returned(holding, command, piece_script_reply(coord, &one, bytes));
 }
 
 /* Nothing is evicted while a piece runs, so it must not add much. */
@@ -175,7 +158,7 @@ limit_growth(struct holding *holding, struct piece_command *command)
         command->fate = HOLD_FULL;
     } else {
         holding->growth +=
-            reach - min_u64(reach, value_bytes(holding, command));
+            reach - min_u64(reach, piece_value_bytes(&holding->call, command));
     }
 }
 
@@ -191,13 +174,14 @@ measure(struct holding *holding)
         } else if ((command->spec->flags & (CMD_RENEWS | CMD_HEAD)) ==
                        CMD_RENEWS &&
                    command->spec->key_shape == CMD_KEYS_ONE) { /* GETEX */
-            limit_returned(holding, command, value_bytes(holding, command));
+            limit_returned(holding, command,
+                           piece_value_bytes(&holding->call, command));
         } else if (command->spec->batching == CMD_BATCHING_LARGE &&
                    command->spec->key_shape == CMD_KEYS_ONE) {
             limit_growth(holding, command);
         } else if (!(command->spec->flags & (CMD_WRITE | CMD_HEAD))) {
             command->is_large =
-                value_bytes(holding, command) >= EARLY_BYTES_MIN;
+                piece_value_bytes(&holding->call, command) >= EARLY_BYTES_MIN;
         }
     }
 }

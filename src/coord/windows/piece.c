@@ -4,9 +4,15 @@
 #include "coord/state.h"
 #include "redis/command/acl/users.h"
 #include "redis/command/key_locks.h"
+#include "storage/store/large_values.h"
 #include "storage/store/moving.h"
 
-enum { ARGS_MAX = 1 << 24 };
+enum {
+    ARGS_MAX = 1 << 24,
+    SCRIPT_SHARE = 8, /* of its keys, at least: its next reply may be larger */
+    TELLING_BYTES =
+        1024, /* smaller keys say nothing about a script's replies */
+};
 
 void
 piece_begin_command(struct buf *out, const struct batch_kind *kind,
@@ -206,6 +212,18 @@ piece_focus(struct coord *coord, struct cmd_call *one,
     one->result = CMD_DONE;
 }
 
+size_t
+piece_value_bytes(const struct cmd_call *call,
+                  const struct piece_command *command)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < command->key_count; i++)
+        bytes += large_values_measure(
+            call->store, &call->keys[command->first_key + i], true);
+    return bytes;
+}
+
 static struct script_reply *
 find_script(struct coord *coord, const struct cmd_call *script, uint32_t *tag)
 {
@@ -216,24 +234,28 @@ find_script(struct coord *coord, const struct cmd_call *script, uint32_t *tag)
 }
 
 size_t
-piece_script_reply(struct coord *coord, const struct cmd_call *script)
+piece_script_reply(struct coord *coord, const struct cmd_call *script,
+                   size_t value_bytes)
 {
     uint32_t tag;
     const struct script_reply *known = find_script(coord, script, &tag);
 
-    return known->tag == tag ? known->bytes : SIZE_MAX;
+    if (known->tag != tag) return value_bytes;
+    return max_u64(value_bytes * known->percent / 100,
+                   value_bytes / SCRIPT_SHARE);
 }
 
 void
 piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
-                        size_t bytes)
+                        size_t value_bytes, size_t reply_bytes)
 {
-    enum { FADING = 16 }; /* each reply takes this part off the earlier ones */
-    uint32_t tag;
-    struct script_reply *known = find_script(coord, script, &tag);
-    uint32_t before = known->tag == tag ? known->bytes : 0;
+    struct script_reply *known;
+    uint32_t tag, before;
 
+    if (value_bytes < TELLING_BYTES) return;
+    known = find_script(coord, script, &tag);
+    before = known->tag == tag ? known->percent : 0;
     known->tag = tag;
-    known->bytes =
-        (uint32_t)min_u64(max_u64(bytes, before - before / FADING), UINT32_MAX);
+    known->percent = (uint32_t)max_u64(
+        min_u64(reply_bytes * 100 / value_bytes, 100), before - (before > 0));
 }

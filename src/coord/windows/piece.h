@@ -70,10 +70,15 @@ void piece_focus(struct coord *coord, struct cmd_call *one,
                  const struct cmd_call *call,
                  const struct piece_command *command);
 
-/* Return the size of a script's recent replies in this worker's pieces, or
- * SIZE_MAX if it has had none. */
-size_t piece_script_reply(struct coord *coord, const struct cmd_call *script);
+/* Return the size of a command's values. Their slots are locked. */
+size_t piece_value_bytes(const struct cmd_call *call,
+                         const struct piece_command *command);
+
+/* Return the size of reply to expect of a script whose keys have so many bytes.
+ * That is all of them, until this worker has noted smaller replies. */
+size_t piece_script_reply(struct coord *coord, const struct cmd_call *script,
+                          size_t value_bytes);
 void piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
-                             size_t bytes);
+                             size_t value_bytes, size_t reply_bytes);
 
 #endif

@@ -144,15 +144,20 @@ lacks_memory(const struct running *running, const struct piece_command *command)
 
 /* The analysis has shown that it neither strays nor loops. */
 static NOINLINE void
-run_script(struct running *running, struct cmd_call one)
+run_script(struct running *running, struct cmd_call one,
+           const struct piece_command *command)
 {
+    size_t bytes = piece_value_bytes(&running->call, command);
     size_t start = one.reply->out.used;
+    uint32_t errors = one.reply->errors;
 
     local_nest_join(&one, &running->call, !running->has_run_script);
     running->has_run_script = true;
     cmd_run_located(&one);
-    piece_note_script_reply(running->exec->coord, &one,
-                            one.reply->out.used - start);
+    if (one.result == CMD_DONE && !one.reply->is_broken &&
+        one.reply->errors == errors)
+        piece_note_script_reply(running->exec->coord, &one, bytes,
+                                one.reply->out.used - start);
     if (one.result < CMD_NEEDS_SLOTS) return;
     memset(one.env->slot_set, 0, sizeof(one.env->slot_set));
     reply_error(one.reply, SCRIPT_ERROR);
@@ -171,7 +176,7 @@ run_command(struct running *running, struct cmd_call *one,
     } else if (UNLIKELY(command->is_overwritten)) {
         run_remaining(running, one, command->flags & PIECE_BLIND);
     } else if (UNLIKELY(command->spec->flags & CMD_NESTS)) {
-        run_script(running, *one);
+        run_script(running, *one, command);
     } else {
         cmd_run_located(one);
     }

@@ -20,8 +20,8 @@ struct passage {
 enum { WINDOW_SCRIPTS = 256 };
 
 struct script_reply {
-    uint32_t tag;   /* of the script's text, digest or function name */
-    uint32_t bytes; /* the largest of its recent replies */
+    uint32_t tag;     /* of the script's text */
+    uint32_t percent; /* of its keys' size: the largest of its recent replies */
 };
 
 struct windows {

@@ -10,8 +10,8 @@
 enum {
     ARGS_MAX = 1 << 24,
     SCRIPT_SHARE = 8, /* of its keys, at least: its next reply may be larger */
-    TELLING_BYTES =
-        1024, /* smaller keys say nothing about a script's replies */
+    /* Smaller keys say nothing about a script's replies. */
+    TELLING_BYTES = 1024,
 };
 
 void
@@ -256,6 +256,7 @@ piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
     known = find_script(coord, script, &tag);
     before = known->tag == tag ? known->percent : 0;
     known->tag = tag;
+    /* A point per reply, so that a few small ones do not hide a large one. */
     known->percent = (uint32_t)max_u64(
         min_u64(reply_bytes * 100 / value_bytes, 100), before - (before > 0));
 }

@@ -1,9 +1,11 @@
 /*
- * The reads of all waiting messages run at once. A loaded value is among the
- * first to leave memory, so a message's bases are checked again when its turn
- * comes. If the queue is full, it is delivered as it is, and the worker waits
- * for the disk. So it is before a message of the host, which other frames of
- * its link must not overtake (carrier.h).
+ * The reads of all waiting messages run at once. If the queue is full, it is
+ * delivered as it is, and the worker waits for the disk. So it is before a
+ * message of the host, which other frames of its link must not overtake
+ * (carrier.h).
+ *
+ * A loaded value is among the first to leave memory. So just before a message
+ * is delivered, the values that have left are read again.
  */
 #include "cluster/replication/host/cold_bases.h"
 

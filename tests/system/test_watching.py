@@ -6,6 +6,7 @@ The slow command outlasts the test, so a row that waits for its slot hangs.
 
 import contextlib
 import select
+import time
 from pathlib import Path
 
 import pytest
@@ -256,3 +257,38 @@ def test_a_new_founder_passes_a_slow_command(make_ring):
         wait_for(lambda: sum(cpu_by_thread(node).values()) > before + 0.4)
         node.call("SET", "a", 1, "PX", 50)
         wait_for(lambda: node.info("stats")["expired_keys"] > 0)
+
+
+def read_echoes(watcher, count):
+    while count:
+        line = watcher.reply()
+        assert isinstance(line, str) and line.startswith("+"), line
+        count -= '"ECHO"' in line
+
+
+@pytest.mark.full
+@pytest.mark.alone  # a starved peer leaves a real gap
+def test_the_end_of_one_monitor_does_not_close_the_next(start_ring):
+    """The peers report its expired subscription as a gap. Busy workers delay
+    that report, unless it takes the link of the new monitor's request."""
+    ring = start_ring(3, "--io-threads", WORKERS)
+    work = "EVAL_RO", "for i = 1, 1e6 do end", 0
+    slow = "EVAL_RO", "for i = 1, 2e7 do end", 0
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(resp.Client(ring[0].connect()))
+                   for _ in range(2 * WORKERS)]
+        workers = {thread_of(ring[0], each, work): each for each in clients}
+        for watcher in workers.values():
+            time.sleep(4)  # the last subscription expires
+            others = [each for each in workers.values() if each is not watcher]
+            for client in others:
+                client.send(*slow)
+            assert watcher("MONITOR") == "+OK"
+            for client in others:
+                client.reply()
+            for node in ring:
+                node.call("ECHO", "seen")
+            read_echoes(watcher, len(ring))
+            watcher.send("RESET")
+            while watcher.reply() != "+RESET":
+                pass

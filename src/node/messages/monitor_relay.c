@@ -6,7 +6,8 @@
  *
  * A full backlog, a lost link or an expired subscription leaves a gap. That
  * node then gets no lines until its next request to subscribe has been answered
- * with MONITOR_GAP. A new monitor starts only after that answer, so it stays.
+ * with MONITOR_GAP. A new monitor waits for that answer, so it stays. If the
+ * answer is late, the monitor starts without it, and may indeed miss lines.
  */
 #include "node/messages/monitor_relay.h"
 
@@ -51,13 +52,6 @@ backlogs_of(const struct worker *worker)
     return worker_state(worker, SERVICE_MONITOR_RELAY);
 }
 
-static bool
-mail_line(struct worker *worker, uint16_t node, struct bytes line)
-{
-    return mail_send(worker, (struct mail_address){node, MAIL_ANY_WORKER},
-                     MAIL_MONITOR, line);
-}
-
 /* ---- subscriptions ---- */
 
 bool
@@ -79,7 +73,11 @@ monitor_relay_subscribe(struct worker *worker, uint16_t node)
             atomic_fetch_add(&worker_shared(worker)->monitor_count, 1);
     }
     lock_drop(&watchers->lock);
-    if (monitor_gaps(worker)->of[node] && mail_line(worker, node, MONITOR_GAP))
+    /* On another link, this could follow the answer and close a new monitor. */
+    if (monitor_gaps(worker)->of[node] &&
+        mail_answer_directly(worker,
+                             (struct mail_address){node, MAIL_ANY_WORKER},
+                             MAIL_MONITOR, MONITOR_GAP))
         monitor_gaps(worker)->of[node] = false;
     return found != NULL;
 }
@@ -126,7 +124,8 @@ try_send(struct worker *worker, uint16_t node, struct bytes line)
     const struct link *link = bus_link_to(worker, node);
 
     return link != NULL && link_unsent(link) <= RELAY_BYTES_MAX &&
-           mail_line(worker, node, line);
+           mail_send(worker, (struct mail_address){node, MAIL_ANY_WORKER},
+                     MAIL_MONITOR, line);
 }
 
 static void

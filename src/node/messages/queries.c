@@ -582,7 +582,8 @@ on_question(struct worker *worker, const struct head *head, struct bytes body)
                             buf_bytes(&letter));
     } else if (part_answer(worker, head->from, body, &letter) &&
                head->id != 0) {
-        mail_answer_directly(worker, head->from, buf_bytes(&letter));
+        (void)mail_answer_directly(worker, head->from, MAIL_ANSWER,
+                                   buf_bytes(&letter));
     }
     buf_deinit(&letter);
 }

@@ -106,18 +106,17 @@ mail_set_source(struct worker *worker, struct link *link)
     bag_of(worker)->source = link;
 }
 
-void
+bool
 mail_answer_directly(struct worker *worker, struct mail_address to,
-                     struct bytes payload)
+                     enum mail_kind kind, struct bytes payload)
 {
     struct link *link = bag_of(worker)->source;
 
-    if (link != NULL && link->state == LINK_OPEN &&
-        link_unsent(link) - link->handed_over < LINK_OUT_HARD / 2) {
-        send_on(worker, link, to.worker, MAIL_ANSWER, payload);
-    } else {
-        (void)mail_send(worker, to, MAIL_ANSWER, payload);
-    }
+    if (link == NULL || link->state != LINK_OPEN ||
+        link_unsent(link) - link->handed_over >= LINK_OUT_HARD / 2)
+        return mail_send(worker, to, kind, payload);
+    send_on(worker, link, to.worker, kind, payload);
+    return true;
 }
 
 void

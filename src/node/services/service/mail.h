@@ -42,10 +42,10 @@ bool mail_send(struct worker *worker, struct mail_address to,
                enum mail_kind kind, struct bytes payload);
 /* Name the link whose letters are about to be read, and NULL afterwards. */
 void mail_set_source(struct worker *worker, struct link *link);
-/* Answer the letter that is being read on its own link, so perhaps out of
- * order. Any other link may end at a worker that runs a slow command. */
-void mail_answer_directly(struct worker *worker, struct mail_address to,
-                          struct bytes payload);
+/* As mail_send(), but on the link of the letter that is being read, so it can
+ * pass other mail. Other links may end at a worker that runs a slow command. */
+bool mail_answer_directly(struct worker *worker, struct mail_address to,
+                          enum mail_kind kind, struct bytes payload);
 /* Return true if mail_flush() has anything to do. */
 bool mail_is_waiting(const struct worker *worker);
 /* Post the letters to other workers. Move the worker's own to `own`. */

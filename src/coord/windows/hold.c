@@ -16,6 +16,7 @@
 #include "coord/windows/access.h"
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
+#include "coord/windows/script_replies.h"
 #include "redis/command/attempt.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
@@ -144,7 +145,7 @@ limit_script(struct holding *holding, struct piece_command *command)
         return;
     }
     piece_focus(coord, &one, &holding->call, command);
-    limit_returned(holding, command, piece_script_reply(coord, &one, bytes));
+    limit_returned(holding, command, script_replies_expect(coord, &one, bytes));
 }
 
 /* Nothing is evicted while a piece runs, so it must not add much. */

@@ -1,18 +1,12 @@
 #include "coord/windows/piece.h"
 
-#include "base/hash.h"
 #include "coord/state.h"
 #include "redis/command/acl/users.h"
 #include "redis/command/key_locks.h"
 #include "storage/store/large_values.h"
 #include "storage/store/moving.h"
 
-enum {
-    ARGS_MAX = 1 << 24,
-    SCRIPT_SHARE = 8, /* of its keys, at least: its next reply may be larger */
-    /* Smaller keys say nothing about a script's replies. */
-    TELLING_BYTES = 1024,
-};
+enum { ARGS_MAX = 1 << 24 };
 
 void
 piece_begin_command(struct buf *out, const struct batch_kind *kind,
@@ -222,41 +216,4 @@ piece_value_bytes(const struct cmd_call *call,
         bytes += large_values_measure(
             call->store, &call->keys[command->first_key + i], true);
     return bytes;
-}
-
-static struct script_reply *
-find_script(struct coord *coord, const struct cmd_call *script, uint32_t *tag)
-{
-    uint64_t hash = hash_plain(script->args[1]);
-
-    *tag = (uint32_t)(hash >> 32) | 1; /* 0 is an unused entry */
-    return &coord->windows.script_replies[hash % WINDOW_SCRIPTS];
-}
-
-size_t
-piece_script_reply(struct coord *coord, const struct cmd_call *script,
-                   size_t value_bytes)
-{
-    uint32_t tag;
-    const struct script_reply *known = find_script(coord, script, &tag);
-
-    if (known->tag != tag) return value_bytes;
-    return max_u64(value_bytes * known->percent / 100,
-                   value_bytes / SCRIPT_SHARE);
-}
-
-void
-piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
-                        size_t value_bytes, size_t reply_bytes)
-{
-    struct script_reply *known;
-    uint32_t tag, before;
-
-    if (value_bytes < TELLING_BYTES) return;
-    known = find_script(coord, script, &tag);
-    before = known->tag == tag ? known->percent : 0;
-    known->tag = tag;
-    /* A point per reply, so that a few small ones do not hide a large one. */
-    known->percent = (uint32_t)max_u64(
-        min_u64(reply_bytes * 100 / value_bytes, 100), before - (before > 0));
 }

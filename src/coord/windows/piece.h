@@ -74,11 +74,4 @@ void piece_focus(struct coord *coord, struct cmd_call *one,
 size_t piece_value_bytes(const struct cmd_call *call,
                          const struct piece_command *command);
 
-/* Return the size of reply to expect of a script whose keys have so many bytes.
- * That is all of them, until this worker has noted smaller replies. */
-size_t piece_script_reply(struct coord *coord, const struct cmd_call *script,
-                          size_t value_bytes);
-void piece_note_script_reply(struct coord *coord, const struct cmd_call *script,
-                             size_t value_bytes, size_t reply_bytes);
-
 #endif

@@ -8,6 +8,7 @@
 #include "coord/windows/check.h"
 #include "coord/windows/passage.h"
 #include "coord/windows/piece.h"
+#include "coord/windows/script_replies.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/disk_values.h"
 #include "redis/command/gates.h"
@@ -156,8 +157,8 @@ run_script(struct running *running, struct cmd_call one,
     cmd_run_located(&one);
     if (one.result == CMD_DONE && !one.reply->is_broken &&
         one.reply->errors == errors)
-        piece_note_script_reply(running->exec->coord, &one, bytes,
-                                one.reply->out.used - start);
+        script_replies_note(running->exec->coord, &one, bytes,
+                            one.reply->out.used - start);
     if (one.result < CMD_NEEDS_SLOTS) return;
     memset(one.env->slot_set, 0, sizeof(one.env->slot_set));
     reply_error(one.reply, SCRIPT_ERROR);

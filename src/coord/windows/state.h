@@ -46,7 +46,8 @@ struct windows {
     struct buf commands; /* struct piece_command */
     struct buf args;     /* struct bytes */
 
-    struct script_reply script_replies[WINDOW_SCRIPTS]; /* piece.c */
+    /* script_replies.c */
+    struct script_reply script_replies[WINDOW_SCRIPTS];
 
     /* Buffers that each request refills. */
     struct buf notes, fields, early;

@@ -307,6 +307,10 @@ def test_a_long_loop_of_scan_and_del_keeps_other_clients_out(start_node):
             return "BUSY" in str(error)
 
     wait_for(is_busy, "the hold")
+    # On a slow machine, BUSY comes before the script has committed anything.
+    wait_for(lambda: client.info("keyspace").get("db0", {}).get("keys", 0)
+             < 3000, "a step")
+    assert is_busy()
     with pytest.raises(redis.ResponseError, match="UNKILLABLE"):
         client.script_kill()
     assert client.config_set("script-time-limit", 1)

@@ -121,9 +121,12 @@ def placed_keys(ring, count=120):
 
 def led_keys(ring):
     """Return {node: a new key whose primary it is}, in different sets."""
-    keys = {primary: key for key, primary, _ in placed_keys(ring, 60)}
-    assert len(keys) >= 3
-    return keys
+    def find():
+        keys = {primary: key for key, primary, _ in placed_keys(ring, 60)}
+        return len(keys) >= 3 and keys
+
+    # Primaries return a moment after a node's probation.
+    return wait_for(find, "three primaries")
 
 
 def near_and_far(ring, node, count=1):

@@ -29,10 +29,18 @@ OK = "+OK"
 
 @pytest.fixture(scope="module", params=[pytest.param(4, marks=FULL),
                                         pytest.param(6, marks=pytest.mark.ci)])
-def ring(request, tmp_path_factory):
+def shared_ring(request, tmp_path_factory):
     with relayed_ring(tmp_path_factory.mktemp("windows"),
                       request.param) as ring:
         yield ring
+
+
+@pytest.fixture
+def ring(shared_ring):
+    """An earlier test's delays can put nodes on probation. Its end moves
+    primaries, which would disturb the counts."""
+    wait_for(lambda: not total(shared_ring, "ring_nodes_on_probation"))
+    return shared_ring
 
 
 @pytest.fixture

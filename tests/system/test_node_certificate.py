@@ -81,9 +81,12 @@ def names(node, ca):
 
 
 def reload(node):
-    before = node.log().count("TLS certificates loaded")
+    """A changed TLS directive loads the certificates too, but earlier."""
+    before = len(node.log())
     node.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: node.log().count("TLS certificates loaded") > before)
+    wait_for(lambda: re.search(
+        "(?s)(configuration reloaded|reload failed).*TLS certificates loaded",
+        node.log()[before:]))
 
 
 def warnings(node):

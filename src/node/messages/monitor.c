@@ -4,8 +4,9 @@
  *     +1339518083.107412 [0 127.0.0.1:60866] "set" "k" "v\n"
  *
  * A monitor gets every line, or is closed. So wherever a line is dropped,
- * MONITOR_GAP goes on in its place. Only the last lines of a node that crashes
- * can be lost unnoticed. Passwords are left out.
+ * MONITOR_GAP goes on in its place. Two kinds can be lost unnoticed: the last
+ * lines of a node that crashes, and the first of one that gets the subscription
+ * late. Passwords are left out.
  */
 #include "node/messages/monitor.h"
 

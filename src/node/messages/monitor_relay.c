@@ -6,8 +6,8 @@
  *
  * A full backlog, a lost link or an expired subscription leaves a gap. That
  * node then gets no lines until its next request to subscribe has been answered
- * with MONITOR_GAP. A new monitor waits for that answer, so it stays. If the
- * answer is late, the monitor starts without it, and may indeed miss lines.
+ * with MONITOR_GAP. A new monitor waits up to a second for that answer, so an
+ * earlier gap closes it only if the answer is later than that.
  */
 #include "node/messages/monitor_relay.h"
 

@@ -161,11 +161,12 @@ list_channels(struct bytes outbox, struct buf *gaps)
 
     while (item_read(&outbox, &item) == ITEM_READ) {
         if (item.type != ITEM_MESSAGE ||
-            (gaps->used > 0 && item.tag == gap.tag &&
+            (gaps->used > 0 && item_kind(&item) == gap.tag &&
              bytes_equal(item.name, gap.name)))
             continue;
-        gap =
-            (struct item){.type = ITEM_GAP, .tag = item.tag, .name = item.name};
+        gap = (struct item){.type = ITEM_GAP,
+                            .tag = (uint8_t)item_kind(&item),
+                            .name = item.name};
         if (gaps->used + gap.name.size > CHANNELS_BYTES_MAX ||
             !item_put(gaps, &gap))
             return false;
@@ -255,8 +256,8 @@ may_be_heard(const struct cmd_env *env)
 
     while (item_read(&items, &item) == ITEM_READ) {
         if (item.type == ITEM_MESSAGE &&
-            hub_may_be_heard(env->shared->hub, (enum topic_kind)item.tag,
-                             item.name))
+            (item.tag == MESSAGE_RESULT ||
+             hub_may_be_heard(env->shared->hub, item_kind(&item), item.name)))
             return true;
     }
     return false;

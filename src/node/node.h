@@ -37,6 +37,9 @@ int64_t node_past_ms(const struct node *node, int64_t host_ms);
 
 /* Start a turn. Return its time, the ring's, in Unix milliseconds. */
 int64_t worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us);
+/* After worker_turn: return true if this turn must serve all clients whose
+ * input has arrived by now, and not only those of the loop's last wait. */
+bool worker_is_rechecking(const struct worker *worker);
 /* After worker_turn: the watchdog answered for this worker's links during
  * `busy_ms` of the previous turn (bus/busy.h). */
 void worker_was_busy(struct worker *worker, int64_t busy_ms);

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 import shutil
 import socket
 import subprocess
@@ -264,6 +265,32 @@ def test_threads_of_one_node_publish_in_the_order_of_writes(start_node,
             sender.sendall(lines)
         for number in range(1, 8 * 2000 + 1):
             assert int(listener.get_message(timeout=TIMEOUT)["data"]) == number
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("between", [0, 600])
+def test_a_result_reaches_a_subscribe_that_is_unread(start_node, between):
+    """Celery sends SUBSCRIBE, and reads the key without awaiting the reply."""
+    node = start_node("--io-threads", "1")
+    with contextlib.ExitStack() as stack:
+        worker, *others, waiter = everyone = [
+            stack.enter_context(socket.create_connection(
+                ("127.0.0.1", node.port), TIMEOUT)) for _ in range(between + 2)]
+        for one in reversed(everyone):
+            one.sendall(b"PING\r\n")
+            assert one.recv(7) == b"+PONG\r\n"
+        node.pause()
+        os.waitpid(node.process.pid, os.WUNTRACED)
+        worker.sendall(b"MULTI\nSETEX task 9 done\nPUBLISH task done\nEXEC\n")
+        for one in others:
+            one.sendall(b"PING\r\n")
+        waiter.sendall(b"SUBSCRIBE task task\r\nPING\r\n")
+        node.resume()
+        heard = b""
+        while b"pong" not in heard:
+            assert (piece := waiter.recv(4096)), heard
+            heard += piece
+        assert heard.count(b"message\r\n$4\r\ntask\r\n$4\r\ndone\r\n") == 1
 
 
 @pytest.mark.ci

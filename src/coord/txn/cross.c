@@ -43,6 +43,7 @@
 #include "redis/command/call_stats.h"
 #include "redis/command/clock.h"
 #include "redis/command/key_locks.h"
+#include "redis/command/pubsub.h"
 #include "redis/command/txn/nested.h"
 #include "redis/command/txn/packed.h"
 #include "redis/resp/reply_limit.h"
@@ -262,6 +263,7 @@ is_permitted(struct cross *cross, const struct cmd_call *call)
 static void
 run_exec(struct cross *cross, struct packed_reader *reader)
 {
+    const struct bytes *written = NULL;
     struct named_command command;
     uint32_t position = 0;
 
@@ -282,6 +284,7 @@ run_exec(struct cross *cross, struct packed_reader *reader)
 
         cross->client.db = command.db;
         position++;
+        pubsub_note_queued(&call, &written);
         if (cross->nest.is_dry && !nested_is_script(command.spec)) {
             if (locate(cross, &call)) (void)cross_dry_run(cross, &call);
             continue;

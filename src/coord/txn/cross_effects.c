@@ -94,7 +94,7 @@ may_be_heard(const void *cross, const struct item *item)
     const struct coord *coord = ((const struct cross *)cross)->coord;
 
     return item->type != ITEM_MESSAGE ||
-           hub_may_be_heard(coord->env->shared->hub, (enum topic_kind)item->tag,
+           hub_may_be_heard(coord->env->shared->hub, item_kind(item),
                             item->name);
 }
 

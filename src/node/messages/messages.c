@@ -603,13 +603,29 @@ release_events(struct worker *worker)
         settings_int(node->shared.settings, SETTING_CLOCK_SKEW_MAX_MS));
 }
 
+static bool
+must_recheck(const struct worker *worker)
+{
+    return atomic_load(&signals_of(worker)->must_recheck) >> worker->index & 1;
+}
+
 void
 messages_turn(struct worker *worker)
 {
     int64_t now_ms = worker->env->now_ms;
 
-    if (now_ms - atomic_load(&signals_of(worker)->awake_ms) >= HUB_AWAKE_MS)
+    if (worker->bus != NULL &&
+        now_ms - atomic_load(&signals_of(worker)->awake_ms) >= HUB_AWAKE_MS)
         hub_note_time(hub_of(worker), now_ms);
+    if (UNLIKELY(must_recheck(worker)))
+        worker->messages.recheck =
+            hub_begin_recheck(hub_of(worker), worker->index);
+}
+
+bool
+worker_is_rechecking(const struct worker *worker)
+{
+    return worker->messages.recheck != 0;
 }
 
 void
@@ -618,6 +634,11 @@ messages_turn_end(struct worker *worker)
     struct hub_signals *signals = signals_of(worker);
     uint64_t unroused;
 
+    if (UNLIKELY(worker_is_rechecking(worker))) {
+        hub_end_recheck(hub_of(worker), worker->index,
+                        worker->messages.recheck);
+        worker->messages.recheck = 0;
+    }
     if (UNLIKELY(worker->env->outbox.used > 0)) send_outbox(worker, NULL);
     if (UNLIKELY(drop_events_exist(drops_of(worker->node))))
         release_events(worker);
@@ -659,6 +680,7 @@ messages_deadline_ms(const struct worker *worker)
 
     if (is_due(worker) || atomic_load(&signals->unroused) != 0 ||
         worker->env->outbox.used > 0 || worker->messages.may_confirm ||
+        must_recheck(worker) ||
         (worker->index == 0 && atomic_load(&signals->must_ship)))
         return worker->env->now_ms;
     return worker->messages.ship_ms;

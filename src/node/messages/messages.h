@@ -18,6 +18,7 @@ struct messages {
     struct dlist confirming; /* subscribers, by ticket */
     struct dlist awaiting;   /* publishers with DELAY_ARRIVAL */
     struct buf items;        /* the queue, while it is delivered */
+    uint64_t recheck;        /* from hub_begin_recheck(), or 0 */
     bool may_confirm;
     uint32_t shards_version; /* as last seen */
     /* worker 0 */

@@ -62,6 +62,15 @@ reply_count(struct cmd_call *call, enum topic_kind kind)
 }
 
 static void
+push_result(void *reply, struct bytes channel, struct bytes payload)
+{
+    reply_push(reply, 3);
+    reply_bulk_str(reply, "message");
+    reply_bulk(reply, channel);
+    reply_bulk(reply, payload);
+}
+
+static void
 run_subscribe(struct cmd_call *call)
 {
     enum topic_kind kind = kind_of(call->spec);
@@ -74,6 +83,8 @@ run_subscribe(struct cmd_call *call)
         return;
     }
     for (at = 1; at < call->arg_count; at++) {
+        uint32_t before = subscriber_count(call->client, TOPIC_CHANNEL);
+
         if (!subscriber_add(call->env, call->client, kind, call->args[at])) {
             reply_error(call->reply,
                         "OOM this node has no memory for more subscriptions");
@@ -81,6 +92,11 @@ run_subscribe(struct cmd_call *call)
         }
         begin_confirmation(call, &call->args[at]);
         reply_count(call, kind);
+        /* A push would break the array of an EXEC. */
+        if (subscriber_count(call->client, TOPIC_CHANNEL) > before &&
+            !call->is_in_exec)
+            hub_visit_results(call->env->shared->hub, call->env->worker,
+                              call->args[at], push_result, call->reply);
     }
     call->env->shared->host->confirm(call);
 }
@@ -165,6 +181,9 @@ publish(struct cmd_call *call, enum topic_kind kind)
         return;
     } else {
         sent.receivers = hub_receivers(shared->hub, kind, message.name);
+        if (call->is_result && kind == TOPIC_CHANNEL &&
+            cmd_has_level(shared, FEATURE_LEVEL_13))
+            message.tag = MESSAGE_RESULT;
         if (!outbox_add(call, &message)) {
             data_no_memory(call);
             return;

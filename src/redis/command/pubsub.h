@@ -17,4 +17,20 @@ bool pubsub_publishes(const struct cmd_spec *spec, enum topic_kind *kind);
 /* Return true if a subscribed RESP2 client may send the command. */
 bool pubsub_allows(const struct cmd_spec *spec);
 
+/* Call it before each command of an EXEC runs. It marks a PUBLISH on the name
+ * of the last written key as a result (pubsub/README). `written` starts as
+ * NULL. */
+static inline void
+pubsub_note_queued(struct cmd_call *call, const struct bytes **written)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    if ((spec->flags & CMD_WRITE) && spec->key_first == 1) {
+        *written = &call->args[1];
+    } else if (UNLIKELY(spec->flags & CMD_PUBSUB) && *written != NULL) {
+        call->is_result =
+            call->arg_count > 1 && bytes_equal(call->args[1], **written);
+    }
+}
+
 #endif

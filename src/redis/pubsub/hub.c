@@ -47,6 +47,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     dlist_init(&hub->retired);
     dlist_init(&hub->lanes);
     dlist_init(&hub->publishing);
+    dlist_init(&hub->results);
     for (i = 0; i < worker_count; i++)
         holder_init(&hub->workers[i].interests, false);
     atomic_store(&signals->confirmed, hub->ticket);
@@ -61,6 +62,7 @@ hub_free(struct hub *hub)
     uint32_t i;
 
     waking_end(hub);
+    results_drop(hub, UINT64_MAX);
     drain_retired(hub, UINT64_MAX);
     DLIST_FOR_SAFE(link, next, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
@@ -181,6 +183,7 @@ hub_unsubscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
         topics_interest(&hub->topics, topics_find(&hub->topics, kind, name),
                         &hub->workers[worker].interests);
     ASSERT(interest != NULL);
+    if (kind == TOPIC_CHANNEL) results_spend(hub, worker, name);
     change_interest(hub, interest, false);
     lock_drop(&hub->lock);
 }
@@ -545,6 +548,7 @@ hub_take(struct hub *hub, uint32_t worker, struct buf *items)
         from->has_overflowed = false;
     *items = from->queue;
     from->queue = empty;
+    from->taken_serial = hub->item_serial;
     atomic_fetch_and(&hub->signals->due, ~(UINT64_C(1) << worker));
     if (items->used > HUB_SOFT_BYTES) arrival_wake(hub);
     confirmed = atomic_load(&hub->signals->confirmed);

@@ -159,6 +159,20 @@ bool hub_is_tracking(struct hub *hub, uint32_t node);
  * signals.confirmed as of that moment. */
 uint64_t hub_take(struct hub *hub, uint32_t worker, struct buf *items);
 
+/* ---- results ---- */
+
+typedef void hub_result_visitor(void *self, struct bytes channel,
+                                struct bytes payload);
+/* A client has just begun to subscribe to the channel. Visit the results that
+ * it will not get from its worker's queue. `visit` runs under the lock. */
+void hub_visit_results(struct hub *hub, uint32_t worker, struct bytes channel,
+                       hub_result_visitor *visit, void *self);
+/* If signals.must_recheck has the worker, these two are due. Between them, it
+ * runs the commands that have reached its sockets. The first returns a serial
+ * for the second, which is never 0. */
+uint64_t hub_begin_recheck(struct hub *hub, uint32_t worker);
+void hub_end_recheck(struct hub *hub, uint32_t worker, uint64_t serial);
+
 /* ---- other nodes ---- */
 
 enum hub_reach {

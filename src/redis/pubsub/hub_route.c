@@ -277,17 +277,38 @@ take_tenure(struct hub *hub, const struct item *item, uint64_t *ticket)
     return true;
 }
 
+/* Any node may have a subscriber that is not known yet. That chance is not
+ * worth a congested feed, or a copy for each node across the WAN. */
+static void
+spread_result(struct hub *hub, const struct delivery *delivery)
+{
+    size_t size = delivery->item->name.size + delivery->item->data.size;
+    struct dlist *link;
+
+    results_keep(hub, delivery->item);
+    DLIST_FOR(link, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+
+        if (hub_peer_is_present(peer) && !peer->is_far && !peer->is_busy &&
+            feed_is_open(&peer->feed) &&
+            feed_backlog(&peer->feed) + size <= HUB_SOFT_BYTES)
+            deliver_to_peer(hub, peer, delivery);
+    }
+}
+
 static void
 deliver_to_channel(struct hub *hub, const struct delivery *delivery)
 {
     const struct item *item = delivery->item;
-    enum topic_kind kind = (enum topic_kind)item->tag;
+    enum topic_kind kind = item_kind(item);
     struct dlist *link;
 
     if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
     hub->item_serial++;
     if (!delivery->route->is_local) late_note_message(hub, item->name);
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
+    if (delivery->is_awaited && item->tag == MESSAGE_RESULT)
+        spread_result(hub, delivery);
     if (delivery->is_awaited && !delivery->route->is_local)
         debts_incur_unknown(hub, item->name, &delivery->sent->receipt);
     if (kind == TOPIC_SHARD) return;
@@ -324,7 +345,7 @@ route_message(struct hub *hub, const struct delivery *delivery)
     } else {
         hub_route_gap(hub,
                       &(struct item){.type = ITEM_GAP,
-                                     .tag = item->tag,
+                                     .tag = (uint8_t)item_kind(item),
                                      .number = GAP_DROPPED,
                                      .name = item->name},
                       delivery->route->is_local, ticket);

@@ -24,6 +24,9 @@ struct hub_worker {
         interests; /* first; the counts are numbers of clients */
     struct buf queue;
     uint64_t ticket; /* the last that it asked for */
+    /* hub.item_serial at its last hub_take(), and when the last recheck that it
+     * has ended began */
+    uint64_t taken_serial, rechecked_serial;
     bool has_overflowed;
 };
 
@@ -169,6 +172,8 @@ struct hub {
         uint64_t saving_serial, saved_serial; /* item_serial at their start */
     } debts;
     struct late_table late;
+    struct dlist results; /* see results.c; oldest first */
+    size_t result_bytes;
     uint32_t worker_count;
     struct hub_worker workers[64];
 };
@@ -370,6 +375,13 @@ bool late_has_missed(const struct hub *hub, const struct topic *topic,
                      uint64_t echo);
 /* Return the last ticket that was confirmed without the peer. */
 uint64_t late_ticket(const struct hub *hub, const struct hub_peer *peer);
+
+/* The message with the present item_serial is a result. */
+void results_keep(struct hub *hub, const struct item *message);
+/* One of the worker's clients leaves the channel. */
+void results_spend(struct hub *hub, uint32_t worker, struct bytes channel);
+/* Free the results up to that serial, and the oldest beyond the limit. */
+void results_drop(struct hub *hub, uint64_t serial);
 
 static inline void
 hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)

@@ -25,9 +25,10 @@ struct hub_signals {
     _Atomic bool must_ship;   /* worker 0 is to call hub_ship() */
     _Atomic bool must_save;   /* see hub_begin_saving_debts() */
     _Atomic int64_t awake_ms; /* see hub_note_time() */
-    _Atomic uint64_t confirmed; /* see hub_ticket() */
-    _Atomic uint64_t due;       /* a bit per worker: call hub_take() */
-    _Atomic uint64_t unroused;  /* workers to wake; cleared by who does it */
+    _Atomic uint64_t confirmed;    /* see hub_ticket() */
+    _Atomic uint64_t due;          /* a bit per worker: call hub_take() */
+    _Atomic uint64_t unroused;     /* workers to wake; cleared by who does it */
+    _Atomic uint64_t must_recheck; /* workers: see hub_begin_recheck() */
 };
 
 /* Client ids are unique in a ring: the node's number, less one, is above these

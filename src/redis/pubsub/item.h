@@ -11,11 +11,12 @@
 #define REDIS_PUBSUB_ITEM_H
 
 #include "base/buf.h"
+#include "redis/pubsub/topics.h"
 
 /* The numbers are part of the bus format. */
 enum item_type {
-    /* tag: TOPIC_CHANNEL or TOPIC_SHARD; name: channel; data: payload.
-     * From a lane, it has the fields of ITEM_TENURE too. */
+    /* tag: TOPIC_CHANNEL, TOPIC_SHARD or MESSAGE_RESULT; name: channel; data:
+     * payload. From a lane, it has the fields of ITEM_TENURE too. */
     ITEM_MESSAGE = 1,
     /* tag: database; number: class; name: key; data: the event's name */
     ITEM_EVENT = 2,
@@ -46,6 +47,9 @@ enum item_type {
      * with a name, or enum gap_scope. Release 1.0 skips it. */
     ITEM_GAP = 12,
 };
+
+/* Like TOPIC_CHANNEL, from level 13. See "Results" in README. */
+enum { MESSAGE_RESULT = 32 };
 
 enum gap_cause {
     GAP_DROPPED = 0, /* name: the message's channel */
@@ -87,6 +91,14 @@ struct item {
 };
 
 enum { ITEM_BYTES_MAX = 1 << 30 };
+
+/* Return the kind of a message's channel. */
+static inline enum topic_kind
+item_kind(const struct item *message)
+{
+    return message->tag == MESSAGE_RESULT ? TOPIC_CHANNEL
+                                          : (enum topic_kind)message->tag;
+}
 
 /* Return false if the item is too large, or without memory. */
 bool item_put(struct buf *out, const struct item *item);

@@ -105,6 +105,36 @@ CASE(pubsub, a_subscription_does_not_wait_for_the_reply_to_an_earlier_one)
     sim_free(sim);
 }
 
+/* Celery has then read the key, found nothing, and waits for the message. */
+CASE(pubsub, a_result_reaches_a_subscriber_that_its_sender_does_not_know)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 2);
+    struct peer *peer = subscriber(sim, 0, "SUBSCRIBE first");
+    struct peer *worker = peer_open(sim, 1, 0);
+    char line[64];
+
+    for (uint32_t node = 1; node < NODES; node++)
+        sim_slow(sim, 0, node, 60);
+    for (uint32_t task = 0; task < 20; task++) {
+        peer_send(peer, "SUBSCRIBE task%u", task);
+        peer_send(worker,
+                  "MULTI\nSETEX task%u 600 done\nPUBLISH task%u done\nEXEC",
+                  task, task);
+        (void)snprintf(line, sizeof(line), "subscribe task%u %u", task,
+                       task + 2);
+        HEARS(peer, line);
+        (void)snprintf(line, sizeof(line), "message task%u done", task);
+        HEARS(peer, line);
+        HEARS_NOTHING(peer);
+        cr_assert(eq(u32, drain(worker), 4));
+    }
+    ASKS(worker, "SUBSCRIBE task19", "subscribe task19 1");
+    HEARS_NOTHING(worker);
+    peer_close(worker);
+    peer_close(peer);
+    sim_free(sim);
+}
+
 CASE(pubsub, a_client_that_keeps_subscribing_gets_its_replies)
 {
     struct sim *sim = five_nodes(&SLOPPY, 2);

@@ -80,6 +80,13 @@ worker_mostly_forwards(const struct worker *worker)
 }
 
 bool
+worker_is_rechecking(const struct worker *worker)
+{
+    (void)worker;
+    return false;
+}
+
+bool
 worker_has_backlog(const struct worker *worker)
 {
     (void)worker;

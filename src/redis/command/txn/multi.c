@@ -17,6 +17,7 @@
 #include "redis/command/families.h"
 #include "redis/command/key_locks.h"
 #include "redis/command/outbox.h"
+#include "redis/command/pubsub.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/txn/large_copy.h"
 #include "redis/command/txn/multi_inside.h"
@@ -342,6 +343,7 @@ static void
 run_queue(struct cmd_call *call, const struct multi_state *multi, bool may_stop)
 {
     uint32_t db = call->client->db, i;
+    const struct bytes *written = NULL;
     struct whole_exec exec;
 
     call->client->running = multi;
@@ -365,6 +367,7 @@ run_queue(struct cmd_call *call, const struct multi_state *multi, bool may_stop)
             .is_in_exec = true,
         };
 
+        pubsub_note_queued(&inner, &written);
         whole_exec_run(&exec, &inner);
         /* HELLO within the transaction decides for what follows */
         call->reply->proto = call->client->proto;

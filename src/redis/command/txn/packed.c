@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "bus/wire.h"
 #include "redis/command/gates.h"
+#include "redis/command/pubsub.h"
 #include "redis/command/txn/large_copy.h"
 #include "redis/command/txn/multi_inside.h"
 #include "redis/command/txn/whole_exec.h"
@@ -188,6 +189,7 @@ static void
 run_commands(struct cmd_call *call, struct packed_reader *reader,
              struct whole_exec *exec)
 {
+    const struct bytes *written = NULL;
     struct named_command command;
 
     while (packed_next_command(reader, &command)) {
@@ -207,6 +209,7 @@ run_commands(struct cmd_call *call, struct packed_reader *reader,
             .nest = call->nest,
         };
 
+        pubsub_note_queued(&inner, &written);
         whole_exec_run(exec, &inner);
     }
 }

@@ -469,6 +469,21 @@ serve_with_late(struct loop *loop, struct epoll_event *events, int count)
     }
 }
 
+/* epoll reports ready sockets in rotation, so these polls reach them all. */
+static NOINLINE void
+recheck(struct loop *loop)
+{
+    struct epoll_event events[LOOP_EVENTS_MAX];
+    uint32_t sockets = loop->conn_count + loop->peer_count;
+    int count = LOOP_EVENTS_MAX;
+
+    for (uint32_t polls = sockets / LOOP_EVENTS_MAX + 2;
+         polls > 0 && count == LOOP_EVENTS_MAX; polls--) {
+        count = epoll_wait(loop->own.epoll_fd, events, LOOP_EVENTS_MAX, 0);
+        serve_all(loop, events, count);
+    }
+}
+
 void
 turn_yield(struct yield_budget *budget)
 {
@@ -552,6 +567,7 @@ turn_serve(struct loop *loop, struct epoll_event *events, int count)
     } else if (served == 0) {
         serve_all(loop, events, count);
     }
+    if (UNLIKELY(worker_is_rechecking(loop->worker))) recheck(loop);
     if (worker_has_backlog(loop->worker) && !loop->is_stopping)
         run_backlog(loop);
     if (UNLIKELY(loop->has_reads)) run_reads(loop);

@@ -93,7 +93,7 @@ may_be_heard(const void *cross, const struct item *item)
 {
     const struct coord *coord = ((const struct cross *)cross)->coord;
 
-    return item->type != ITEM_MESSAGE ||
+    return item->type != ITEM_MESSAGE || item->tag == MESSAGE_RESULT ||
            hub_may_be_heard(coord->env->shared->hub, item_kind(item),
                             item->name);
 }

@@ -95,7 +95,7 @@ run_subscribe(struct cmd_call *call)
         /* A push would break the array of an EXEC. */
         if (subscriber_count(call->client, TOPIC_CHANNEL) > before &&
             !call->is_in_exec)
-            hub_visit_results(call->env->shared->hub, call->env->worker,
+            hub_visit_results(call->env->shared->hub, &call->client->in_hub,
                               call->args[at], push_result, call->reply);
     }
     call->env->shared->host->confirm(call);

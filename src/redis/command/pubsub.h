@@ -18,8 +18,8 @@ bool pubsub_publishes(const struct cmd_spec *spec, enum topic_kind *kind);
 bool pubsub_allows(const struct cmd_spec *spec);
 
 /* Call it before each command of an EXEC runs. It marks a PUBLISH on the name
- * of the last written key as a result (pubsub/README). `written` starts as
- * NULL. */
+ * of the last write's first key as a result (pubsub/README). `written` starts
+ * as NULL. */
 static inline void
 pubsub_note_queued(struct cmd_call *call, const struct bytes **written)
 {

@@ -84,6 +84,9 @@ void
 subscriber_remove(struct cmd_env *env, struct client *client,
                   struct interest *interest)
 {
+    if (interest->topic->kind == TOPIC_CHANNEL)
+        hub_leave_results(env->shared->hub, &client->in_hub,
+                          interest->topic->name);
     hub_unsubscribe(env->shared->hub, env->worker, interest->topic->kind,
                     interest->topic->name);
     topics_remove(env->topics, interest);

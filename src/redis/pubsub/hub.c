@@ -183,7 +183,6 @@ hub_unsubscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
         topics_interest(&hub->topics, topics_find(&hub->topics, kind, name),
                         &hub->workers[worker].interests);
     ASSERT(interest != NULL);
-    if (kind == TOPIC_CHANNEL) results_spend(hub, worker, name);
     change_interest(hub, interest, false);
     lock_drop(&hub->lock);
 }

@@ -165,8 +165,13 @@ typedef void hub_result_visitor(void *self, struct bytes channel,
                                 struct bytes payload);
 /* A client has just begun to subscribe to the channel. Visit the results that
  * it will not get from its worker's queue. `visit` runs under the lock. */
-void hub_visit_results(struct hub *hub, uint32_t worker, struct bytes channel,
-                       hub_result_visitor *visit, void *self);
+void hub_visit_results(struct hub *hub, const struct hub_client *client,
+                       struct bytes channel, hub_result_visitor *visit,
+                       void *self);
+/* The client unsubscribes. If it returns, it gets none of the present results.
+ */
+void hub_leave_results(struct hub *hub, const struct hub_client *client,
+                       struct bytes channel);
 /* If signals.must_recheck has the worker, these two are due. Between them, it
  * runs the commands that have reached its sockets. The first returns a serial
  * for the second, which is never 0. */

@@ -278,21 +278,28 @@ take_tenure(struct hub *hub, const struct item *item, uint64_t *ticket)
 }
 
 /* Any node may have a subscriber that is not known yet. That chance is not
- * worth a congested feed, or a copy for each node across the WAN. */
+ * worth a congested feed, a debt, or a copy for each node across the WAN. */
 static void
 spread_result(struct hub *hub, const struct delivery *delivery)
 {
-    size_t size = delivery->item->name.size + delivery->item->data.size;
+    const struct item *item = delivery->item;
+    size_t size = item->name.size + item->data.size;
     struct dlist *link;
 
-    results_keep(hub, delivery->item);
+    results_keep(hub, item);
+    if (delivery->route->is_local) return;
     DLIST_FOR(link, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
-        if (hub_peer_is_present(peer) && !peer->is_far && !peer->is_busy &&
-            feed_is_open(&peer->feed) &&
-            feed_backlog(&peer->feed) + size <= HUB_SOFT_BYTES)
+        if (peer->last_item == hub->item_serial || !hub_peer_is_present(peer) ||
+            peer->is_far || peer->is_busy || !feed_is_open(&peer->feed) ||
+            feed_backlog(&peer->feed) + size > HUB_SOFT_BYTES / 2)
+            continue;
+        if (peer->is_lagging) {
+            hub_route_to_peer(hub, peer, item);
+        } else {
             deliver_to_peer(hub, peer, delivery);
+        }
     }
 }
 
@@ -307,8 +314,6 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
     hub->item_serial++;
     if (!delivery->route->is_local) late_note_message(hub, item->name);
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
-    if (delivery->is_awaited && item->tag == MESSAGE_RESULT)
-        spread_result(hub, delivery);
     if (delivery->is_awaited && !delivery->route->is_local)
         debts_incur_unknown(hub, item->name, &delivery->sent->receipt);
     if (kind == TOPIC_SHARD) return;
@@ -316,6 +321,8 @@ deliver_to_channel(struct hub *hub, const struct delivery *delivery)
         if (glob_match(TOPIC_OF(link)->name, item->name, false))
             deliver(hub, TOPIC_OF(link), delivery);
     }
+    if (delivery->is_awaited && item->tag == MESSAGE_RESULT)
+        spread_result(hub, delivery);
 }
 
 void

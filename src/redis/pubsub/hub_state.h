@@ -378,8 +378,6 @@ uint64_t late_ticket(const struct hub *hub, const struct hub_peer *peer);
 
 /* The message with the present item_serial is a result. */
 void results_keep(struct hub *hub, const struct item *message);
-/* One of the worker's clients leaves the channel. */
-void results_spend(struct hub *hub, uint32_t worker, struct bytes channel);
 /* Free the results up to that serial, and the oldest beyond the limit. */
 void results_drop(struct hub *hub, uint64_t serial);
 

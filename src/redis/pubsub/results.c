@@ -9,9 +9,10 @@
 struct result {
     struct dlist in_hub;
     uint64_t serial;
-    /* A bit for each worker. Its queue has got the message; one of its clients
-     * has unsubscribed since, and must not get it twice. */
-    uint64_t queued, spent;
+    uint64_t queued; /* a bit for each worker whose queue has got the message */
+    /* The ids of the clients that have unsubscribed since. They may have had
+     * it. */
+    struct buf leavers;
     struct bytes channel, payload; /* follow the structure */
 };
 
@@ -33,8 +34,10 @@ results_drop(struct hub *hub, uint64_t serial)
 
         if (result->serial > serial && hub->result_bytes <= HUB_SOFT_BYTES)
             return;
-        hub->result_bytes -= size_for(result->channel, result->payload);
+        hub->result_bytes -=
+            size_for(result->channel, result->payload) + result->leavers.used;
         dlist_remove(link);
+        buf_deinit(&result->leavers);
         mem_free(result);
     }
     ASSERT(hub->result_bytes == 0);
@@ -81,31 +84,49 @@ before_first(struct hub *hub, uint32_t worker)
     return link;
 }
 
-void
-results_spend(struct hub *hub, uint32_t worker, struct bytes channel)
+static bool
+has_left(const struct result *result, const struct hub_client *client)
 {
-    for (struct dlist *link = before_first(hub, worker)->next;
-         link != &hub->results; link = link->next) {
-        if (bytes_equal(RESULT_OF(link)->channel, channel))
-            RESULT_OF(link)->spent |= UINT64_C(1) << worker;
+    const uint64_t *ids = (const void *)result->leavers.data;
+
+    for (size_t i = 0; i < result->leavers.used / sizeof(*ids); i++) {
+        if (ids[i] == client->id) return true;
     }
+    return false;
 }
 
 void
-hub_visit_results(struct hub *hub, uint32_t worker, struct bytes channel,
-                  hub_result_visitor *visit, void *self)
+hub_leave_results(struct hub *hub, const struct hub_client *client,
+                  struct bytes channel)
 {
-    uint64_t bit = UINT64_C(1) << worker;
+    lock_take(&hub->lock);
+    for (struct dlist *link = before_first(hub, client->worker)->next;
+         link != &hub->results; link = link->next) {
+        struct result *result = RESULT_OF(link);
+
+        if (!bytes_equal(result->channel, channel)) continue;
+        buf_must_add(&result->leavers, &client->id, sizeof(client->id));
+        hub->result_bytes += sizeof(client->id);
+    }
+    results_drop(hub, 0);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_visit_results(struct hub *hub, const struct hub_client *client,
+                  struct bytes channel, hub_result_visitor *visit, void *self)
+{
+    uint32_t worker = client->worker;
 
     lock_take(&hub->lock);
     for (struct dlist *link = before_first(hub, worker)->next;
          link != &hub->results; link = link->next) {
         const struct result *result = RESULT_OF(link);
-        bool is_in_queue = (result->queued & bit) &&
+        bool is_in_queue = (result->queued >> worker & 1) &&
                            result->serial > hub->workers[worker].taken_serial;
 
-        if (!is_in_queue && !(result->spent & bit) &&
-            bytes_equal(result->channel, channel))
+        if (!is_in_queue && bytes_equal(result->channel, channel) &&
+            !has_left(result, client))
             visit(self, result->channel, result->payload);
     }
     lock_drop(&hub->lock);

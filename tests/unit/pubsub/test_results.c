@@ -21,12 +21,19 @@ count(void *visits, struct bytes channel, struct bytes payload)
 }
 
 static int
-kept(struct hub *hub, uint32_t worker, struct bytes channel)
+kept_for(struct hub *hub, const struct hub_client *client, struct bytes channel)
 {
     int visits = 0;
 
-    hub_visit_results(hub, worker, channel, count, &visits);
+    hub_visit_results(hub, client, channel, count, &visits);
     return visits;
+}
+
+static int
+kept(struct hub *hub, uint32_t worker, struct bytes channel)
+{
+    return kept_for(hub, &(struct hub_client){.id = 1, .worker = worker},
+                    channel);
 }
 
 static void
@@ -61,6 +68,7 @@ CASE(results, nobody_gets_one_twice)
 {
     struct hub_signals signals = {0};
     struct hub *hub = hub_new(2, (uint8_t[32]){0}, &signals);
+    const struct hub_client leaver = {.id = 2};
     struct buf queue = {0};
 
     cr_assert(hub_subscribe(hub, 0, TOPIC_CHANNEL, TASK));
@@ -68,8 +76,10 @@ CASE(results, nobody_gets_one_twice)
     cr_expect(kept(hub, 0, TASK) == 0, "the queue still has it");
     (void)hub_take(hub, 0, &queue);
     cr_expect(queue.used > 0 && kept(hub, 0, TASK) == 1);
+    hub_leave_results(hub, &leaver, TASK);
     hub_unsubscribe(hub, 0, TOPIC_CHANNEL, TASK);
-    cr_expect(kept(hub, 0, TASK) == 0 && kept(hub, 1, TASK) == 1);
+    cr_expect(kept_for(hub, &leaver, TASK) == 0);
+    cr_expect(kept(hub, 0, TASK) == 1, "its worker's other clients still may");
     buf_deinit(&queue);
     hub_free(hub);
 }

@@ -37,6 +37,7 @@
 #include "coord/txn/cross_short.h"
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
+#include "coord/txn/key_locks.h"
 #include "coord/waits.h"
 #include "coord/windows/join.h"
 #include "redis/command/acl/permit.h"
@@ -631,7 +632,8 @@ is_late_delete(const struct cross *cross)
 }
 
 bool
-cross_is_optional(const struct coord *coord, const struct cmd_call *call)
+cross_is_optional(const struct coord *coord, const struct op *op,
+                  const struct cmd_call *call)
 {
     if (call->spec->route != CMD_ROUTE_SPLIT ||
         coord->env->limits.has_set_isolation ||
@@ -640,7 +642,7 @@ cross_is_optional(const struct coord *coord, const struct cmd_call *call)
     for (uint32_t i = 0; i < call->key_count; i++) {
         if (window_lacks_quorum(coord, call->keys[i].slot)) return true;
     }
-    return false;
+    return op != NULL && op->is_write && op->met_stuck_hold;
 }
 
 /* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. */
@@ -655,7 +657,7 @@ must_be_split(const struct cross *cross)
 
     return lacks_keys && !cross->has_committed &&
            !route_has_one_set(cross->coord, call->keys, call->key_count) &&
-           cross_is_optional(cross->coord, call);
+           cross_is_optional(cross->coord, cross->op, call);
 }
 
 static struct outcome
@@ -663,6 +665,9 @@ conclude(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
 
+    op->met_stuck_hold =
+        cross->ending == CROSS_ANSWERED &&
+        reply_is_error_of(buf_bytes(&cross->verdict), STUCK_HOLD_ERROR);
     if (cross->ending == CROSS_NEEDLESS || is_late_delete(cross) ||
         must_be_split(cross)) {
         op->history &= (uint16_t)~OP_CROSS;

@@ -19,9 +19,11 @@ enum { CROSSES_MAX = 1024 }; /* per worker; further ones wait */
 WARN_UNUSED struct outcome
 cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call);
 /* Return true for MGET, MSET, DEL or the like that may be split by set instead,
- * because it is sloppy and one of its sets has no quorum. It goes back to
- * multi_key_run() if the transaction cannot get its keys. */
-bool cross_is_optional(const struct coord *coord, const struct cmd_call *call);
+ * because it is sloppy and one of its sets has no quorum. So may a write that
+ * has met a hold whose ordering set has none. It goes back to multi_key_run()
+ * if the transaction cannot get its keys. `op` may be NULL. */
+bool cross_is_optional(const struct coord *coord, const struct op *op,
+                       const struct cmd_call *call);
 /* All parts of the round have finished. */
 WARN_UNUSED struct outcome cross_resume(struct coord *coord, struct op *op);
 /* The op's timer has fired. */

@@ -264,16 +264,23 @@ is_stuck(const struct coord *coord, int64_t since_ms)
 }
 
 /* A hold that an outage has kept is about to end when the quorum returns. An
- * error then could refuse one part of a write whose others have run. */
+ * error then could refuse one part of a write whose others have run. Links
+ * return before this node's view shows that, so the op waits a while even then.
+ */
 static bool
-is_overdue(const struct coord *coord, const struct ledger_record *holder)
+is_overdue(const struct coord *coord, const struct op *op,
+           const struct ledger_record *holder)
 {
     const struct generation *present = &coord->ordered.sets->present;
 
     if (!is_stuck(coord, holder->since_ms)) return false;
     if (!ledger_is_hold(&holder->note) || present->table == NULL) return true;
     for (uint32_t i = 0; i < present->table->count; i++) {
-        if (!is_stuck(coord, present->views[i].outage.ended_ms)) return false;
+        const struct outage *outage = &present->views[i].outage;
+
+        if (!is_stuck(coord, outage->ended_ms) ||
+            (outage->lacks_quorum && op_age_ms(coord, op) < coord->timeout_ms))
+            return false;
     }
     return true;
 }
@@ -317,11 +324,8 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
          op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1))
         claim(coord, holder, call);
     if (passage_is_stuck(coord, holder)) {
-        reply_error(
-            call->reply,
-            "NOQUORUM a key is held by a write whose order is at owners "
-            "that cannot be reached; nothing was written");
-    } else if (is_overdue(coord, holder)) {
+        reply_error(call->reply, STUCK_HOLD_ERROR);
+    } else if (is_overdue(coord, op, holder)) {
         reply_error(call->reply,
                     lock_id_is_outer(holder->note.transaction)
                         ? ALL_KEYS_BUSY_ERROR

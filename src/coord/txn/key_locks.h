@@ -12,6 +12,9 @@
 #include "coord/state.h"
 #include "coord/windows/passage.h"
 
+#define STUCK_HOLD_ERROR                                                       \
+    "NOQUORUM a key is held by a write whose order is at owners that cannot "  \
+    "be reached; nothing was written"
 #define ALL_KEYS_BUSY_ERROR                                                    \
     "BUSY a script or transaction holds all keys; nothing was written. "       \
     "SCRIPT KILL can stop a script."

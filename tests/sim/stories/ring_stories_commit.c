@@ -1285,6 +1285,37 @@ CASE(ring_sloppy, an_mset_passes_a_stuck_piece)
     sim_free(scene.sim);
 }
 
+/* Return a tag in neither set of the scene, whose quorum {a} does not take. */
+static char
+third_tag(const struct scene *scene)
+{
+    uint32_t lost =
+        1U << scene->a[0] | 1U << scene->a[1] | 1U << scene->coordinator;
+    uint32_t owners[3];
+
+    for (char tag = 'b';; tag++) {
+        cr_assert(tag <= 'z');
+        owners_of(scene->sim, NODES, (char[]){tag, '\0'}, owners);
+        if (mask_of(owners) != mask_of(scene->b) &&
+            __builtin_popcount(mask_of(owners) & lost) < 2)
+            return tag;
+    }
+}
+
+CASE(ring_sloppy, an_mset_passes_a_stuck_piece_although_its_sets_have_quorums)
+{
+    struct scene scene;
+    char line[32];
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    (void)snprintf(line, sizeof(line), "MSET {%c} 1 {?}n 1", third_tag(&scene));
+    get_stuck(&scene, "SET {?}n old");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, line), "+OK\r\n");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
+    sim_free(scene.sim);
+}
+
 CASE(ring_sloppy, an_mset_goes_on_without_any_owner)
 {
     struct scene scene = forked_scene();

@@ -642,7 +642,8 @@ cross_is_optional(const struct coord *coord, const struct op *op,
     for (uint32_t i = 0; i < call->key_count; i++) {
         if (window_lacks_quorum(coord, call->keys[i].slot)) return true;
     }
-    return op != NULL && op->is_write && op->met_stuck_hold;
+    return op != NULL && op->is_write && op->met_stuck_hold &&
+           passage_suits_quorum(coord, call);
 }
 
 /* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. */

@@ -272,6 +272,9 @@ is_overdue(const struct coord *coord, const struct op *op,
            const struct ledger_record *holder)
 {
     const struct generation *present = &coord->ordered.sets->present;
+    /* Each attempt of a transaction has new branches, which never grow old. */
+    bool may_wait =
+        !op_is_branch(op) && op_age_ms(coord, op) < coord->timeout_ms;
 
     if (!is_stuck(coord, holder->since_ms)) return false;
     if (!ledger_is_hold(&holder->note) || present->table == NULL) return true;
@@ -279,7 +282,7 @@ is_overdue(const struct coord *coord, const struct op *op,
         const struct outage *outage = &present->views[i].outage;
 
         if (!is_stuck(coord, outage->ended_ms) ||
-            (outage->lacks_quorum && op_age_ms(coord, op) < coord->timeout_ms))
+            (outage->lacks_quorum && may_wait))
             return false;
     }
     return true;

@@ -126,17 +126,21 @@ passage_is_stuck(const struct coord *coord, const struct ledger_record *record)
            lacks_quorum(coord, ledger_set_at(&record->note, 0));
 }
 
+bool
+passage_suits_quorum(const struct coord *coord, const struct cmd_call *call)
+{
+    struct impact_quorums needs = quorum_needs(coord, call);
+
+    return !needs.is_strict && !needs.is_per_datacenter;
+}
+
 static NOINLINE bool
 is_passable_in_outage(const struct coord *coord, const struct op *op,
                       const struct ledger_record *hold,
                       const struct cmd_call *call)
 {
-    struct impact_quorums needs;
-
-    if (op_is_batch(op) || op_is_branch(op) || !passage_is_stuck(coord, hold))
-        return false;
-    needs = quorum_needs(coord, call);
-    return !needs.is_strict && !needs.is_per_datacenter &&
+    return !op_is_batch(op) && !op_is_branch(op) &&
+           passage_is_stuck(coord, hold) && passage_suits_quorum(coord, call) &&
            !op_is_watching(call);
 }
 

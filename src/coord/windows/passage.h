@@ -60,4 +60,8 @@ passage_are_compatible(const struct ledger_note *hold, uint64_t orderer,
     return ledger_set_at(hold, 0) == orderer && hold->copies == is_wide;
 }
 
+/* Return true if the call's quorum lets it pass a stuck hold. Needs no lock. */
+bool passage_suits_quorum(const struct coord *coord,
+                          const struct cmd_call *call);
+
 #endif

@@ -278,7 +278,8 @@ take_tenure(struct hub *hub, const struct item *item, uint64_t *ticket)
 }
 
 /* Any node may have a subscriber that is not known yet. That chance is not
- * worth a congested feed, a debt, or a copy for each node across the WAN. */
+ * worth a congested feed, a debt to a lagging node, or a copy for each node
+ * across the WAN. */
 static void
 spread_result(struct hub *hub, const struct delivery *delivery)
 {

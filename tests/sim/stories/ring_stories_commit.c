@@ -1311,6 +1311,11 @@ CASE(ring_sloppy, an_mset_passes_a_stuck_piece_although_its_sets_have_quorums)
     scene = scene_of(NULL);
     (void)snprintf(line, sizeof(line), "MSET {%c} 1 {?}n 1", third_tag(&scene));
     get_stuck(&scene, "SET {?}n old");
+    /* With this scope, only one of its parts could run. */
+    (void)sim_call_on(scene.sim, scene.b[0], 1, "KULA.QUORUM SCOPE each");
+    cr_assert(
+        strstr(sim_call_on(scene.sim, scene.b[0], 1, with_b(&scene, line)),
+               "-NOQUORUM") != NULL);
     SAYS(scene.sim, scene.b[0], with_b(&scene, line), "+OK\r\n");
     SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
     sim_free(scene.sim);

@@ -265,7 +265,7 @@ is_stuck(const struct coord *coord, int64_t since_ms)
 
 /* A hold that an outage has kept is about to end when the quorum returns. An
  * error then could refuse one part of a write whose others have run. Links
- * return before this node's view shows that, so the op waits a while even then.
+ * return before the view shows a quorum, so a young op waits in an outage too.
  */
 static bool
 is_overdue(const struct coord *coord, const struct op *op,

@@ -1,6 +1,6 @@
 /*
- * Keep each result until every worker has read its sockets again, for the
- * subscribers that are still in there. See "Results" in README.
+ * Keep each result until every worker has read its sockets again, because
+ * they may hold a SUBSCRIBE for it. See "Results" in README.
  */
 #include "redis/pubsub/hub_state.h"
 

@@ -646,15 +646,17 @@ cross_is_optional(const struct coord *coord, const struct op *op,
            passage_suits_quorum(coord, call);
 }
 
-/* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. */
+/* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. In a
+ * set with a quorum it cannot pass a prepare, so only the others would run. */
 static bool
 must_be_split(const struct cross *cross)
 {
     const struct cmd_call *call = &cross->call;
-    bool lacks_keys =
-        cross->ending == CROSS_RETRY ||
-        (cross->ending == CROSS_ANSWERED &&
-         reply_is_error_of(buf_bytes(&cross->verdict), "NOQUORUM "));
+    struct bytes verdict = buf_bytes(&cross->verdict);
+    bool lacks_keys = cross->ending == CROSS_RETRY ||
+                      (cross->ending == CROSS_ANSWERED &&
+                       reply_is_error_of(verdict, "NOQUORUM ") &&
+                       !reply_is_error_of(verdict, STUCK_LOCK_ERROR));
 
     return lacks_keys && !cross->has_committed &&
            !route_has_one_set(cross->coord, call->keys, call->key_count) &&

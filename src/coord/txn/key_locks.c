@@ -46,6 +46,46 @@ set_locks_allow_sloppy(const struct local_set *local,
            flush_lock_of(local) != NULL;
 }
 
+/* ---- Prepares in an outage ---- */
+
+/* A lock on all keys does not count, because sloppy commands pass it. */
+static bool
+awaits_quorum(const struct coord *coord, const struct ledger_record *holder,
+              uint64_t set)
+{
+    return holder->note.kind == LEDGER_PREPARE && !flush_is_record(holder) &&
+           passage_awaits_quorum(coord, holder, set);
+}
+
+static bool
+cannot_finish(const struct coord *coord, const struct ledger_record *holder)
+{
+    return awaits_quorum(coord, holder,
+                         sets_id(coord->ordered.sets, holder->note.slot));
+}
+
+static bool
+cannot_learn_outcome(const struct coord *coord,
+                     const struct ledger_record *holder)
+{
+    return awaits_quorum(coord, holder, ledger_set_at(&holder->note, 0));
+}
+
+bool
+set_locks_outlast_outage(const struct coord *coord,
+                         const struct local_set *local,
+                         const struct cmd_call *call)
+{
+    const struct ledger_record *holder = set_locks_holder(local, call);
+    struct branch_head head;
+
+    /* Cells are joined into the keys of an old prepare, which then overwrites.
+     */
+    return holder != NULL && cannot_finish(coord, holder) &&
+           branch_read_head(holder->note.head, &head) &&
+           !head.limits.has_old_rules;
+}
+
 /* ---- Claims ---- */
 
 /* The next lock on all keys waits for this, so it is only as long as the
@@ -263,29 +303,46 @@ is_stuck(const struct coord *coord, int64_t since_ms)
     return most_ms > 0 && age_ms >= most_ms && age_ms >= 4 * coord->timeout_ms;
 }
 
-/* A hold that an outage has kept is about to end when the quorum returns. An
- * error then could refuse one part of a write whose others have run. Links
- * return before the view shows a quorum, so a young op waits in an outage too.
- */
+/* Frames are taken before the turn that notices a stall. */
+static bool
+has_just_stalled(const struct coord *coord)
+{
+    int64_t since_ms = coord_now(coord) - coord->timeout_ms;
+
+    return coord->ordered.turn_ms < since_ms ||
+           coord->ordered.stalled_ms > since_ms;
+}
+
+/* An error just as the quorum returns could refuse one part of a write whose
+ * others have run. Links return before the view shows a quorum, so the caller
+ * may also count an outage that seems to go on. */
+bool
+set_locks_follow_outage(const struct coord *coord, bool counts_present)
+{
+    const struct generation *present = &coord->ordered.sets->present;
+
+    for (uint32_t i = 0; present->table != NULL && i < present->table->count;
+         i++) {
+        const struct outage *outage = &present->views[i].outage;
+
+        if (!is_stuck(coord, outage->ended_ms) ||
+            (outage->lacks_quorum && counts_present))
+            return true;
+    }
+    return has_just_stalled(coord);
+}
+
 static bool
 is_overdue(const struct coord *coord, const struct op *op,
            const struct ledger_record *holder)
 {
-    const struct generation *present = &coord->ordered.sets->present;
     /* Each attempt of a transaction has new branches, which never grow old. */
-    bool may_wait =
+    bool is_young =
         !op_is_branch(op) && op_age_ms(coord, op) < coord->timeout_ms;
 
-    if (!is_stuck(coord, holder->since_ms)) return false;
-    if (!ledger_is_hold(&holder->note) || present->table == NULL) return true;
-    for (uint32_t i = 0; i < present->table->count; i++) {
-        const struct outage *outage = &present->views[i].outage;
-
-        if (!is_stuck(coord, outage->ended_ms) ||
-            (outage->lacks_quorum && may_wait))
-            return false;
-    }
-    return true;
+    return is_stuck(coord, holder->since_ms) &&
+           (flush_is_record(holder) ||
+            !set_locks_follow_outage(coord, is_young));
 }
 
 bool
@@ -326,8 +383,10 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
         (!ledger_is_hold(&holder->note) &&
          op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1))
         claim(coord, holder, call);
-    if (passage_is_stuck(coord, holder)) {
+    if (passage_is_stuck(coord, holder) || cannot_finish(coord, holder)) {
         reply_error(call->reply, STUCK_HOLD_ERROR);
+    } else if (cannot_learn_outcome(coord, holder)) {
+        reply_error(call->reply, STUCK_LOCK_ERROR);
     } else if (is_overdue(coord, op, holder)) {
         reply_error(call->reply,
                     lock_id_is_outer(holder->note.transaction)

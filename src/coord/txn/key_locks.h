@@ -12,9 +12,14 @@
 #include "coord/state.h"
 #include "coord/windows/passage.h"
 
+/* A sloppy SET or DEL can pass what causes the first error, but not the second.
+ * So cross.c splits an MSET only after the first. */
 #define STUCK_HOLD_ERROR                                                       \
     "NOQUORUM a key is held by a write whose order is at owners that cannot "  \
     "be reached; nothing was written"
+#define STUCK_LOCK_ERROR                                                       \
+    "NOQUORUM a key is locked by a transaction whose outcome is at owners "    \
+    "that cannot be reached; nothing was written"
 #define ALL_KEYS_BUSY_ERROR                                                    \
     "BUSY a script or transaction holds all keys; nothing was written. "       \
     "SCRIPT KILL can stop a script."
@@ -38,9 +43,17 @@ set_locks_allow(const struct local_set *local, const struct cmd_call *call)
 /* The same without a quorum, when only the prepares of keys count. */
 bool set_locks_allow_sloppy(const struct local_set *local,
                             const struct cmd_call *call);
+/* Return true if an old lock or lease may only have waited for a quorum, or for
+ * this worker, and is about to end. */
+bool set_locks_follow_outage(const struct coord *coord, bool counts_present);
+/* Return true if a key stays locked until its own set has a quorum again. */
+bool set_locks_outlast_outage(const struct coord *coord,
+                              const struct local_set *local,
+                              const struct cmd_call *call);
 
 /* For a call that could not run. Return true if it has met a lock and now has a
- * reply: BRANCH_LOCKED, or BUSY if the lock is old. */
+ * reply: BRANCH_LOCKED, NOQUORUM if the lock awaits one, or BUSY if it is old.
+ */
 bool set_locks_refuse(struct coord *coord, struct op *op,
                       struct local_set *local, struct cmd_call *call);
 /* The op has executed after it had met holds. */

@@ -6,6 +6,8 @@
 #include "coord/txn/parking.h"
 
 #include "coord/one_set/check.h"
+#include "coord/one_set/waiting.h"
+#include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
 
 /* Return the transaction that has had one of the op's slots for longest. */
@@ -33,6 +35,21 @@ must_park(const struct coord *coord, const struct op *op)
 }
 
 static bool
+follows_outage(const struct coord *coord, const struct op *op)
+{
+    enum { TIMEOUTS = 8 }; /* a holder waits less long for a quorum */
+    bool is_young =
+        coord_now(coord) - op->parked_ms < TIMEOUTS * coord->timeout_ms;
+    bool follows;
+
+    if (coord_is_alone(coord)) return false;
+    waiting_lock(coord);
+    follows = set_locks_follow_outage(coord, is_young);
+    sets_leave(coord->ordered.sets);
+    return follows;
+}
+
+static bool
 has_waited_enough(const struct coord *coord, const struct op *op,
                   struct holder holder)
 {
@@ -44,7 +61,8 @@ has_waited_enough(const struct coord *coord, const struct op *op,
         return false;
     /* A low threshold is meant for scripts, not for ordinary contention. */
     return holder.is_script ||
-           coord_now(coord) - op->parked_ms >= coord->timeout_ms;
+           (coord_now(coord) - op->parked_ms >= coord->timeout_ms &&
+            !follows_outage(coord, op));
 }
 
 static struct outcome

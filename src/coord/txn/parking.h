@@ -4,7 +4,8 @@
  * A parked op is in the queues of its slots, and is run again when its turn
  * comes. It does not time out: its deadline, and its asker's, are extended.
  * It ends with BUSY once one transaction has held a slot for
- * busy-reply-threshold. A long queue that moves is not an error.
+ * busy-reply-threshold, unless an outage or a stall may be the cause. A long
+ * queue that moves is not an error.
  */
 #ifndef COORD_TXN_PARKING_H
 #define COORD_TXN_PARKING_H

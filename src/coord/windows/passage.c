@@ -119,11 +119,19 @@ lacks_quorum(const struct coord *coord, uint64_t set)
 }
 
 bool
+passage_awaits_quorum(const struct coord *coord,
+                      const struct ledger_record *record, uint64_t set)
+{
+    return coord_now(coord) - record->since_ms >= STUCK_MS &&
+           lacks_quorum(coord, set);
+}
+
+bool
 passage_is_stuck(const struct coord *coord, const struct ledger_record *record)
 {
     return ledger_is_hold(&record->note) &&
-           coord_now(coord) - record->since_ms >= STUCK_MS &&
-           lacks_quorum(coord, ledger_set_at(&record->note, 0));
+           passage_awaits_quorum(coord, record,
+                                 ledger_set_at(&record->note, 0));
 }
 
 bool

@@ -43,6 +43,10 @@ void passage_leave(struct op *op, struct local_set *local);
 /* Remove a place. The primary may write. */
 void passage_remove_place(struct local_set *local, uint64_t id);
 
+/* Return true if the record is not new, and the set is known to have no quorum.
+ */
+bool passage_awaits_quorum(const struct coord *coord,
+                           const struct ledger_record *record, uint64_t set);
 /* Return true for a hold whose ordering set is known to have no quorum. Nobody
  * knows if its piece will run. */
 bool passage_is_stuck(const struct coord *coord,

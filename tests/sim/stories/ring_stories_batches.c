@@ -477,9 +477,9 @@ CASE(batches, a_new_expiry_travels_without_its_value)
 
 enum { BUSY_MS = 6000 }; /* then commands on a leased slot get BUSY */
 
-/* Lease the slot of "L" at the primary, as a long script does. */
+/* Lease the slot of "L" at the primary. */
 static struct lease *
-take_lease(int64_t age_ms)
+take_lease_as(bool is_script, int64_t age_ms)
 {
     struct leases *leases = &node_shared(sim_node(sim, owners[0]))->leases;
     uint16_t slot =
@@ -489,7 +489,7 @@ take_lease(int64_t age_ms)
                      &(struct lease_request){.kind = LEASE_TRANSACTION,
                                              .owner = 1,
                                              .ticket = leases_ticket(leases),
-                                             .is_script = true},
+                                             .is_script = is_script},
                      &slot, 1);
 
     cr_assert(leases_try(leases, lease, sim_now_ms(sim)));
@@ -497,11 +497,34 @@ take_lease(int64_t age_ms)
     return lease;
 }
 
+static struct lease *
+take_lease(int64_t age_ms)
+{
+    return take_lease_as(true, age_ms);
+}
+
 static void
 end_lease(struct lease *lease)
 {
     cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
                            lease) == 0);
+    end();
+}
+
+CASE(batches, a_lease_that_was_frozen_with_its_node_causes_no_error)
+{
+    struct lease *lease;
+
+    begin(&SLOPPY, 3409);
+    lease = take_lease_as(false, 0);
+    sim_say(sim, owners[0], 0, "SET L 1\r\n");
+    (void)sim_run_for(sim, 50);
+    for (uint32_t node = 0; node < 3; node++)
+        sim_pause(sim, node, sim_now_ms(sim) + BUSY_MS + 500);
+    (void)sim_run_for(sim, BUSY_MS + 600);
+    cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
+                           lease) != 0); /* the SET still waits */
+    cr_expect(eq(str, (char *)sim_hear(sim, owners[0], 0, 1), "+OK\r\n"));
     end();
 }
 

@@ -287,12 +287,13 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
 
     get_stuck(&scene, "INCR {?}n");
     for (uint32_t i = 0; i < 2; i++) {
-        REFUSES(scene.sim, scene.b[i], with_b(&scene, "GET {?}n"), "-BUSY");
-        REFUSES(scene.sim, scene.b[i], with_b(&scene, "SET {?}n 5"), "-BUSY");
+        REFUSES(scene.sim, scene.b[i], with_b(&scene, "GET {?}n"), "-NOQUORUM");
+        REFUSES(scene.sim, scene.b[i], with_b(&scene, "SET {?}n 5"),
+                "-NOQUORUM");
         REFUSES(
             scene.sim, scene.b[i],
             with_b(&scene, "EVAL \"return redis.call('get','{?}n')\" 1 {?}"),
-            "-BUSY");
+            "-NOQUORUM");
         SAYS(scene.sim, scene.b[i], with_b(&scene, "SET {?}other 5"),
              "+OK\r\n");
     }
@@ -302,6 +303,58 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
                      "1 prepared transaction or hold is stuck") != NULL);
     sim_heal(scene.sim);
     cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+/* A script with a loop takes no window. It is decided, and then two owners are
+ * cut off. */
+static void
+get_script_stuck(const struct scene *scene, const uint32_t owners[3])
+{
+    uint32_t lost = 1U << owners[0] | 1U << owners[1];
+
+    sim_say(scene->sim, scene->coordinator, 0,
+            with_b(scene, "EVAL \"for i = 1, 4 do redis.call('incr', KEYS[i]) "
+                          "end redis.call('set', KEYS[5], string.rep(1, 999))"
+                          "\" 5 {?}n {?}set {?}del {?}new {a}long\r\n"));
+    run_until_recorded(scene, scene->a);
+    sim_partition(scene->sim, lost, ((1U << NODES) - 1) & ~lost);
+    (void)sim_run_for(scene->sim, STUCK_MS);
+}
+
+CASE(ring_windows, an_mset_is_not_split_for_a_prepare_that_it_cannot_pass)
+{
+    struct scene scene;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    get_script_stuck(&scene, scene.a);
+    REFUSES(scene.sim, scene.b[0], with_b(&scene, "MSET {?}n 5 {a}n 5"),
+            "-NOQUORUM a key is locked");
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {a}n"), "$-1\r\n");
+    sim_free(scene.sim);
+}
+
+/* The owner that is left has the prepare, and cannot end it. */
+CASE_AT_BOTH_LEVELS(a_sloppy_overwrite_outlasts_the_prepare_of_its_key)
+{
+    struct scene scene = scene_of(NULL);
+    uint32_t node = scene.b[2];
+
+    SAYS(scene.sim, node, with_b(&scene, "SET {?}del 5"), "+OK\r\n");
+    (void)sim_run_for(scene.sim, 100);
+    get_script_stuck(&scene, scene.b);
+    REFUSES(scene.sim, node, with_b(&scene, "GET {?}n"), "-NOQUORUM");
+    REFUSES(scene.sim, node, with_b(&scene, "EXPIRE {?}n 9"), "-NOQUORUM");
+    SAYS(scene.sim, node, with_b(&scene, "MSET {?}set 7 {a}n 7"), "+OK\r\n");
+    SAYS(scene.sim, node, with_b(&scene, "DEL {?}del {?}new"), ":1\r\n");
+    SAYS(scene.sim, node, with_b(&scene, "DEL {?}del"), ":0\r\n");
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    for (uint32_t i = 0; i < NODES; i++)
+        SAYS(scene.sim, i,
+             with_b(&scene, "MGET {?}n {?}set {?}del {?}new {a}n"),
+             "*5\r\n$1\r\n1\r\n$1\r\n7\r\n$-1\r\n$-1\r\n$1\r\n7\r\n");
+    sim_free(scene.sim);
 }
 
 CASE(ring_windows, only_a_sloppy_overwrite_passes_a_stuck_piece)

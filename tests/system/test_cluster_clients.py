@@ -526,7 +526,9 @@ def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
 
 @pytest.mark.full
 def test_a_node_gets_no_slots_while_clients_back_off_from_it(make_ring):
-    ring = make_ring(3)
+    # If other tests stalled the survivors' commit logs, both would go on
+    # probation, and the returning node would rightly take over.
+    ring = make_ring(3, "--save", "")
     enable(*ring)
     lost = first_listed(ring.start())
     survivors = [node for node in ring if node is not lost]

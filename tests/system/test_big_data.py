@@ -236,7 +236,7 @@ def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
     assert count_waits() < 40
     ring.add()[0].start()
     ring.wait_healthy()
-    assert count_waits() < 150
+    assert count_waits() < 60
     copy = connect(ring[2])
     copy.execute_command("KULA.QUORUM", "R", 1)
     for key, size in sizes.items():

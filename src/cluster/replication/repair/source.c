@@ -18,6 +18,7 @@ struct request {
     uint64_t hashes[FANOUT];
     uint32_t keys_located;           /* so many have an element in `reads` */
     struct cold_read *reads[FANOUT]; /* owned; NULL: none is needed */
+    bool is_next_read; /* the read of key `keys_sent` began in its turn */
 };
 
 /* How far the current key has been sent. */
@@ -149,6 +150,7 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
     request = mem_must(sizeof(*request));
     request->kind = kind;
     request->key_count = request->keys_sent = request->keys_located = 0;
+    request->is_next_read = false;
     if (!read_request(source, &reader, request)) {
         mem_free(request);
         return false;
@@ -422,6 +424,22 @@ end_image(struct repair_source *source, const struct request *request)
     source->transfer = is_same ? TRANSFER_NONE : TRANSFER_WAITING;
 }
 
+/* A value that was loaded far ahead may have been pushed out again. It gets one
+ * more read in the background. The slot must be locked. */
+static bool
+awaits_value(struct store *store, struct request *request, uint32_t at)
+{
+    struct cold_read *read = request->reads[at];
+
+    if (read == NULL || (!cold_reads_is_pending(read) && !read->is_private &&
+                         !request->is_next_read)) {
+        cold_reads_end(store, read);
+        begin_read(store, request, at);
+        request->is_next_read = true;
+    }
+    return cold_reads_is_pending(request->reads[at]);
+}
+
 /* Add the request's next key, or begin the transfer of a large value. Return
  * false if it must wait for another piece. The slot must be locked. */
 static bool
@@ -434,8 +452,7 @@ put_next_key(struct repair_source *source, struct request *request)
 
     if (at == request->keys_located)
         request->reads[request->keys_located++] = NULL;
-    if (request->reads[at] == NULL) begin_read(store, request, at);
-    if (cold_reads_is_pending(request->reads[at])) return false;
+    if (awaits_value(store, request, at)) return false;
     if (!cold_reads_export(store, request->reads[at], slot, hash, &record) &&
         !overwrite_export(store, slot, hash, &record)) {
         if (!changes_put_key(&source->piece, store, slot, hash)) return false;
@@ -449,6 +466,7 @@ put_next_key(struct repair_source *source, struct request *request)
     }
     cold_reads_end(store, request->reads[at]);
     request->reads[request->keys_sent++] = NULL;
+    request->is_next_read = false;
     return true;
 }
 

@@ -16,11 +16,11 @@ report_transactions(struct writer *writer)
 {
     uint32_t count = writer->input->stuck_transactions;
 
-    buf_must_printf(
-        &writer->text, "%u prepared %s stuck, and commands on %s keys get BUSY",
-        count,
-        count == 1 ? "transaction or hold is" : "transactions or holds are",
-        count == 1 ? "its" : "their");
+    buf_must_printf(&writer->text,
+                    "%u prepared %s stuck, and commands on %s keys fail", count,
+                    count == 1 ? "transaction or hold is"
+                               : "transactions or holds are",
+                    count == 1 ? "its" : "their");
     writer_end_summary(writer);
     writer_say(writer, ". The replica set of ");
     writer_say_names(writer, is_awaited);

@@ -305,17 +305,23 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
-/* A script with a loop takes no window. It is decided, and then two owners are
- * cut off. */
+/* A script with a loop takes no window. */
+static void
+begin_script(const struct scene *scene)
+{
+    sim_say(scene->sim, scene->coordinator, 0,
+            with_b(scene, "EVAL \"for i = 1, 4 do redis.call('incr', KEYS[i]) "
+                          "end redis.call('set', KEYS[5], string.rep(1, 999))"
+                          "\" 5 {?}n {?}set {?}del {?}new {a}long\r\n"));
+}
+
+/* It is decided, and then two owners are cut off. */
 static void
 get_script_stuck(const struct scene *scene, const uint32_t owners[3])
 {
     uint32_t lost = 1U << owners[0] | 1U << owners[1];
 
-    sim_say(scene->sim, scene->coordinator, 0,
-            with_b(scene, "EVAL \"for i = 1, 4 do redis.call('incr', KEYS[i]) "
-                          "end redis.call('set', KEYS[5], string.rep(1, 999))"
-                          "\" 5 {?}n {?}set {?}del {?}new {a}long\r\n"));
+    begin_script(scene);
     run_until_recorded(scene, scene->a);
     sim_partition(scene->sim, lost, ((1U << NODES) - 1) & ~lost);
     (void)sim_run_for(scene->sim, STUCK_MS);
@@ -412,6 +418,67 @@ first_piece(const struct scene *scene)
         ledger_next(&sets_find(sets, sets_id(sets, slot))->ledger, NULL);
 
     return first != NULL && first->note.kind == LEDGER_PIECE ? first : NULL;
+}
+
+enum { GIVE_UP_MS = 40000 }; /* until a lost majority may be removed */
+
+/* Kill these nodes at once, and remove them by force. */
+static void
+give_up_nodes(const struct scene *scene, uint32_t lost)
+{
+    char line[200] = "KULA.TOPOLOGY APPLY FORCE REMOVE";
+    const char *reply;
+
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (!(lost >> i & 1)) continue;
+        sim_crash(scene->sim, i, false);
+        (void)snprintf(line + strlen(line), sizeof(line) - strlen(line),
+                       " node%u:6379", i);
+    }
+    (void)sim_run_for(scene->sim, GIVE_UP_MS);
+    reply = sim_call(scene->sim, scene->a[2], line);
+    cr_assert(reply[0] != '-', "%s", reply);
+    (void)sim_run_for(scene->sim, 5 * STUCK_MS);
+    for (uint32_t i = 0; i < NODES; i++)
+        cr_assert(count_records(scene, i) == 0, "node %u", i);
+}
+
+CASE_AT_BOTH_LEVELS(the_last_owner_of_an_outcome_can_report_it)
+{
+    struct scene scene = scene_of(NULL);
+
+    begin_script(&scene);
+    run_until_recorded(&scene, scene.a);
+    sim_crash(scene.sim, scene.coordinator, false);
+    (void)sim_run_for(scene.sim, 10);
+    sim_start(scene.sim, scene.coordinator);
+    sim_pause(scene.sim, scene.b[0], sim_now_ms(scene.sim) + 100);
+    give_up_nodes(&scene, 1U << scene.a[0] | 1U << scene.a[1]);
+    SAYS(scene.sim, scene.a[2], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
+    sim_free(scene.sim);
+}
+
+/* The two sets merge, so their successor waits for the piece. */
+CASE(ring_windows, a_sealed_ordering_set_denies_a_piece)
+{
+    struct scene scene;
+    struct sets *sets;
+    uint32_t slot;
+
+    has_windows = true;
+    scene = scene_of(NULL);
+    cr_assert(scene.a[2] == scene.b[2]);
+    sets = sim_sets(scene.sim, scene.b[2]);
+    slot = store_key(sim_store(scene.sim, 0), 0, bytes_of(&scene.tag, 1)).slot;
+    begin(&scene, "INCR {?}n");
+    while (sets_find(sets, sets_id(sets, slot))->ledger.holds == 0)
+        (void)sim_run_for(scene.sim, 1);
+    /* Its question comes late. */
+    ledger_next(&sets_find(sets, sets_id(sets, slot))->ledger, NULL)
+        ->resolve_ms = sim_now_ms(scene.sim) + GIVE_UP_MS + 2 * STUCK_MS;
+    give_up_nodes(&scene,
+                  (mask_of(scene.a) | mask_of(scene.b)) & ~(1U << scene.a[2]));
+    cr_assert(not(end_whole(&scene, scene.a[2])));
 }
 
 /* Each ASK takes a serial. Only the periodic ones of recovery may remain. */

@@ -118,14 +118,16 @@ op_check_attempt(const struct op *op)
 }
 
 void
-op_check_write(const struct execution *exec)
+op_check_write(const struct execution *exec, const struct cmd_call *call)
 {
     const struct op_set *set = &exec->op->set;
 
     ASSERT_RULE(4, !set->must_cancel);
-    if (has_one_worker(exec->sets))
-        ASSERT_RULE(2, (uint32_t)set->copies + exec->standins.needed >=
-                           plan_of(exec, exec->local).write);
+    if (!has_one_worker(exec->sets)) return;
+    ASSERT_RULE(2, (uint32_t)set->copies + exec->standins.needed >=
+                           plan_of(exec, exec->local).write ||
+                       (phase_of(call) == PHASE_FINISH &&
+                        set->copies == local_set_voters_left(exec->local)));
 }
 
 void

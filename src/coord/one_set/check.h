@@ -19,7 +19,7 @@ void op_check_attempt(const struct op *op);
 
 /* ---- With the sets' lock ---- */
 
-void op_check_write(const struct execution *exec);
+void op_check_write(const struct execution *exec, const struct cmd_call *call);
 /* A reply stops waiting for this copy, which is not late. */
 void op_check_delay_ends(const struct local_set *local, uint64_t index);
 void op_check_round(const struct execution *exec,

@@ -458,6 +458,17 @@ CASE_AT_BOTH_LEVELS(the_last_owner_of_an_outcome_can_report_it)
     sim_free(scene.sim);
 }
 
+CASE_AT_BOTH_LEVELS(the_last_owner_of_a_prepare_can_finish_it)
+{
+    struct scene scene = scene_of(NULL);
+
+    begin_script(&scene);
+    run_until_recorded(&scene, scene.a);
+    give_up_nodes(&scene, 1U << scene.b[0] | 1U << scene.b[1]);
+    SAYS(scene.sim, scene.a[2], with_b(&scene, "GET {?}n"), "$1\r\n1\r\n");
+    sim_free(scene.sim);
+}
+
 /* The two sets merge, so their successor waits for the piece. */
 CASE(ring_windows, a_sealed_ordering_set_denies_a_piece)
 {

@@ -225,6 +225,9 @@ update_primary(struct sets *sets, struct set_view *view)
             view->primary = local->set->members[info.primary];
             view->tenure = max_u64(view->tenure, info.tenure);
         }
+        /* A set's only member hears no announcement. */
+        if (info.is_established && view->established_ms == 0)
+            view->established_ms = sets->time.now_ms | 1;
         if (local->acting_term != 0) {
             if (!local->is_blind || !view->has_old_keys)
                 view->acting = RING_NOBODY;

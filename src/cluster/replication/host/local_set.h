@@ -82,4 +82,15 @@ void local_set_repeat_report(struct local_set *local);
 /* At the primary or such a copy: let tombstones up to `horizon` be purged. */
 void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
 
+/* Count the voters that have not been removed. */
+static inline uint32_t
+local_set_voters_left(const struct local_set *local)
+{
+    uint32_t left = 0;
+
+    for (uint32_t i = 0; i < local->set->member_count; i++)
+        left += ring_set_is_voter(local->set, i) && !(local->removed >> i & 1);
+    return left;
+}
+
 #endif

@@ -424,6 +424,18 @@ wave_has_more(struct blocked *blocked)
            !pass->must_regroup && has_untried(blocked);
 }
 
+/* A ring of one set has no windows, but a client may still go key by key. */
+static bool
+lacks_bundle(const struct blocked *blocked)
+{
+    const struct pass *pass = &blocked->pass;
+
+    return pass->is_exact && pass->step == TAKING && blocked->command.has_ids &&
+           pass->untried == 0 && blocked->gathered.count == 0 &&
+           !may_bundle(blocked) &&
+           needs_several_attempts(blocked, blocked->command.key_count);
+}
+
 /* The three steps of a wave return false if the client must wait, or has been
  * answered and `blocked` is freed. */
 static bool
@@ -434,6 +446,7 @@ send_wave(struct blocked *blocked, struct reply *reply)
     struct listing_group group;
 
     worker_env(blocked->worker)->ticks = ticks_now();
+    if (lacks_bundle(blocked)) begin_whole_pass(blocked);
     pass->oldest = pass->untried;
     do {
         enum sending result = send_attempt(blocked, &group, reply);

@@ -57,6 +57,17 @@ is_type_error(struct cmd_call *call, const struct wait_request *request)
            type != supply_type(request->condition.kind);
 }
 
+/* The runs of a move or transaction on several nodes must agree, so only its
+ * probe waits. Streams of one set are read in a single run. */
+static bool
+has_had_its_turn(const struct cmd_call *call,
+                 const struct wait_request *request)
+{
+    return (call->attempt->flags & ATTEMPT_UNLISTED) &&
+           (call->nest != NULL ||
+            supply_type(request->condition.kind) != TYPE_STREAM);
+}
+
 static bool
 may_use(struct cmd_call *call, struct refusal *refusal)
 {
@@ -65,9 +76,7 @@ may_use(struct cmd_call *call, struct refusal *refusal)
     struct wait_request request = request_of(attempt, refusal);
     const struct object *object =
         supply_find(call->store, request.key, call->wall_ms);
-    /* The runs of a move on several nodes must agree. Its probe had its turn.
-     */
-    uint64_t rivals = object == NULL || (attempt->flags & ATTEMPT_UNLISTED)
+    uint64_t rivals = object == NULL || has_had_its_turn(call, &request)
                           ? 0
                           : waiters_rivals(waiters, &request);
 

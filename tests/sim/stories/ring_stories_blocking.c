@@ -289,6 +289,28 @@ CASE(blocking, streams_on_different_owners_are_read_together)
     sim_free(sim);
 }
 
+/* A repeated key has an attempt of its own, so the pass takes all at once. */
+CASE(blocking, a_reader_of_all_its_streams_at_once_waits_its_turn)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 402);
+    struct waiting *first, *second;
+    uint32_t owners[3];
+
+    owners_of(sim, 3, "a", owners);
+    SAYS(sim, 0, "XGROUP CREATE a g $ MKSTREAM", "+OK\r\n");
+    SAYS(sim, 0, "XGROUP CREATE b g $ MKSTREAM", "+OK\r\n");
+    first = send_from(sim, owners[1], 0,
+                      "XREADGROUP GROUP g 1 BLOCK 0 STREAMS a >");
+    second = send_from(sim, owners[0], 0,
+                       "XREADGROUP GROUP g 2 BLOCK 0 STREAMS b a b > > >");
+    sim_pause(sim, owners[1], sim_now_ms(sim) + 300);
+    sim_say(sim, owners[0], 0,
+            "MULTI\r\nXADD a 1 f v\r\nXADD b 1 f v\r\nEXEC\r\n");
+    GETS(second, 1000, "*1 *2 $1 b *1 *2 $3 1-0 *2 $1 f $1 v");
+    GETS(first, 1000, "*1 *2 $1 a *1 *2 $3 1-0 *2 $1 f $1 v");
+    sim_free(sim);
+}
+
 CASE(blocking, a_group_is_checked_on_every_stream_first)
 {
     struct sim *sim = five_nodes(407);

@@ -354,6 +354,22 @@ flags_of(const struct blocked *blocked, const struct listing_group *group)
            (is_bundled ? ATTEMPT_BUNDLED : 0);
 }
 
+/* A whole pass must not rank behind a client that any of its probes precedes,
+ * or each would wait for the other. */
+static uint64_t
+ticket_of(const struct blocked *blocked)
+{
+    uint64_t ticket = blocked->listings[blocked->pass.untried].ticket;
+
+    for (uint32_t i = 0;
+         blocked->pass.is_whole && i < blocked->command.key_count; i++) {
+        uint64_t own = blocked->listings[i].ticket;
+
+        if (own != 0 && (ticket == 0 || own < ticket)) ticket = own;
+    }
+    return ticket;
+}
+
 enum sending { ANSWERED, SENT, FETCHING };
 
 static enum sending
@@ -368,7 +384,7 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
     struct attempt attempt = {
         .flags = flags_of(blocked, group),
         .id = pending_id_of(blocked->worker, blocked->serial),
-        .ticket = blocked->listings[blocked->pass.untried].ticket,
+        .ticket = ticket_of(blocked),
         .takes = takes,
     };
     struct saved_call *command = &blocked->command;

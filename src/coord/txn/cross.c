@@ -646,8 +646,8 @@ cross_is_optional(const struct coord *coord, const struct op *op,
            passage_suits_quorum(coord, call);
 }
 
-/* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. In a
- * set with a quorum it cannot pass a prepare, so only the others would run. */
+/* Unlike a branch, a part can go to a stand-in, and can pass a stuck hold. But
+ * after STUCK_LOCK_ERROR one part would fail while the others are written. */
 static bool
 must_be_split(const struct cross *cross)
 {

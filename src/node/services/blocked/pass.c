@@ -354,8 +354,8 @@ flags_of(const struct blocked *blocked, const struct listing_group *group)
            (is_bundled ? ATTEMPT_BUNDLED : 0);
 }
 
-/* A whole pass must not rank behind a client that any of its probes precedes,
- * or each would wait for the other. */
+/* A whole pass uses its oldest ticket. With a younger one, it could give way to
+ * a client that gives way to it on another key, and neither would go on. */
 static uint64_t
 ticket_of(const struct blocked *blocked)
 {
